@@ -89,6 +89,16 @@ def test_failed_and_later_commands_are_retried_individually_in_order(error):
     assert not pool.connection.is_open
 
 
+@pytest.mark.parametrize("last", ["C", ResponseError("OOM"), ConnectionError("gone")])
+def test_no_command_is_retried_while_the_server_can_still_run_a_pipelined_one(last):
+    connection = FakeConnection(ResponseError("OOM"), ResponseError("OOM"), last)
+    unanswered = []
+    pipeline = Pipeline(FakePool(connection), lambda _: unanswered.append(len(connection.replies)))
+    first, *_ = [pipeline.submit((name,)) for name in "abc"]
+    first.result()
+    assert unanswered == [0, 0, 0]
+
+
 def test_commands_after_a_failed_retry_fail_without_running():
     fallback = FallbackRunner("b")
     pipeline = Pipeline(FakePool(FakeConnection("A", ConnectionError("gone"))), fallback)

@@ -6,6 +6,7 @@ command is sent immediately and its reply is read later, so the job and Redis wo
 
 from collections import deque
 from collections.abc import Callable
+from contextlib import suppress
 from functools import cached_property
 from itertools import chain
 from typing import Any
@@ -95,6 +96,9 @@ class Pipeline:
         while not pending.done:
             try:
                 reply = self._connection.read_response(disable_decoding=True)
+            except ResponseError:
+                self._skip_later_replies()
+                self._fall_back()
             except (RedisError, OSError):
                 self._fall_back()
             else:
@@ -105,6 +109,13 @@ class Pipeline:
         if self._acquired is None:
             self._acquired = self._pool.get_connection()
         return self._acquired
+
+    def _skip_later_replies(self) -> None:
+        """Wait for the commands behind a refused one, which could otherwise run after those of the next connection."""
+        with suppress(RedisError, OSError):
+            for _ in range(len(self._pending) - 1):
+                with suppress(ResponseError):
+                    self._connection.read_response(disable_decoding=True)
 
     def _fall_back(self) -> None:
         self.is_usable = False
