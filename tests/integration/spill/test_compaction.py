@@ -2,12 +2,14 @@
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 
 import pytest
 from redis import Redis
 
 from forebay.spill import Kind, SpillFullError, SpillUnavailableError, Spool, SpoolSettings, TlsFiles
 from forebay.spill.compaction import Compactor, Remainder, staging
+from forebay.spill.redis.blocking import BlockingClient
 from integration.spill.conftest import FAST_ROTATION, connect, contents, drain
 from support.common.eventually import eventually
 from support.peers.valkey import Cluster, Valkey, run_cluster, run_sentinels, run_small_valkey, run_valkey
@@ -375,6 +377,15 @@ async def test_planning_raises_when_redis_is_unavailable(filled, compactor, valk
     await valkey.kill()
     with pytest.raises(SpillUnavailableError):
         compactor.plan("peer")
+
+
+@pytest.mark.parametrize("pipelined", [False, True])
+async def test_stopped_cluster_is_reported_as_unavailable(valkey, pipelined):
+    await valkey.kill()
+    client = BlockingClient(f"redis+cluster://127.0.0.1:{valkey.port}", TlsFiles())
+    ping = client.submit("key", "PING").result if pipelined else partial(client.run, "PING")
+    with pytest.raises(SpillUnavailableError):
+        ping()
 
 
 # Crashes and retries

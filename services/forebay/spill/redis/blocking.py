@@ -16,7 +16,7 @@ from redis import Redis
 from redis.backoff import NoBackoff
 from redis.cluster import ClusterNode, RedisCluster
 from redis.connection import Connection, ConnectionPool
-from redis.exceptions import RedisError, ResponseError
+from redis.exceptions import RedisClusterException, RedisError, ResponseError
 from redis.retry import Retry
 from redis.sentinel import Sentinel
 
@@ -159,7 +159,7 @@ class BlockingClient:
             return self._client.execute_command(*command)  # type: ignore[no-untyped-call]
         except ResponseError as error:
             raise translate_error(error, self._address) from error
-        except (RedisError, OSError) as error:
+        except (RedisError, RedisClusterException, OSError) as error:
             raise SpillUnavailableError(f"{self._address}: {error}") from error
 
     def run_script(self, command: Command) -> Reply:
@@ -188,7 +188,7 @@ class BlockingClient:
         """Return the pipeline to the server that holds a key, or None if that server is unknown."""
         try:
             pool = self._pool(key)
-        except (RedisError, OSError):
+        except (RedisError, RedisClusterException, OSError):
             return None
         pipeline = self._pipelines.get(pool)
         if pipeline is None or not pipeline.is_usable:
