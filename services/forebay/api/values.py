@@ -402,7 +402,12 @@ class PatternMap(ValueType):
         texts = TextMap(self.max_entries).read(value)
         if self.reserved in texts:
             raise validation_error(f"{quote_value(self.reserved)} is reserved; use another key")
-        return {key: self.values.read(text) for key, text in texts.items()}
+        for key, text in texts.items():
+            try:
+                self.values.read(text)
+            except PydanticCustomError as error:
+                raise validation_error(f"for {quote_value(key)}, {error.message()}") from None
+        return texts
 
     def schema(self) -> dict[str, Any]:
         """Return an object schema."""

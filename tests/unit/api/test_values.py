@@ -7,7 +7,19 @@ import pytest
 from pydantic import Field, ValidationError
 
 from forebay.api.model import Model
-from forebay.api.values import Duration, Flag, Integer, JsonObject, Number, PrefixedStringMap, Size, Text, quote_value
+from forebay.api.values import (
+    Duration,
+    Flag,
+    Integer,
+    JsonObject,
+    Number,
+    PatternMap,
+    PrefixedStringMap,
+    SchemaText,
+    Size,
+    Text,
+    quote_value,
+)
 
 
 class Sample(Model):
@@ -27,6 +39,10 @@ class Sample(Model):
     """A secret."""
     texts: Annotated[dict[str, str], PrefixedStringMap("a.", ("a.b",), 2, 5)] = Field(default_factory=dict)
     """Texts by key."""
+    words: Annotated[dict[str, str], PatternMap(SchemaText("^[a-z]+$", "small letters"), 2, "own")] = Field(
+        default_factory=dict
+    )
+    """Words by key."""
     facts: Annotated[dict, JsonObject()] = Field(default_factory=dict)
     """Anything."""
     flag: Flag = False
@@ -58,6 +74,7 @@ def test_field_value_within_bounds_is_accepted(field, value, read):
 @pytest.mark.parametrize(
     ("field", "value", "message"),
     [
+        ("words", {"a": "b", "c": "D"}, "for 'c', 'D' is invalid; expected small letters"),
         ("count", 0, "0 is too small; expected 1 to 100"),
         ("count", 101, "101 is too large; expected 1 to 100"),
         ("count", "7", "'7' is not an integer; expected 1 to 100"),
