@@ -17,17 +17,17 @@ class Replicated:
 
     @property
     def url(self) -> str:
-        return self.url_of(self.sentinels)
-
-    def url_of(self, sentinels: list[Valkey]) -> str:
-        return f"redis+sentinel://{','.join(f'127.0.0.1:{each.port}' for each in sentinels)}/{SERVICE}"
+        return sentinel_url(self.sentinels)
 
     async def fail_over(self) -> None:
         """Let the last Sentinel promote a replica. The old master still accepts writes afterwards."""
-        await eventually(self._request_failover, every=0.2)
+        await self.begin_failover()
         promoted = await eventually(self._promoted)
         self.replicas[self.replicas.index(promoted)] = self.master
         self.master = promoted
+
+    async def begin_failover(self) -> None:
+        await eventually(self._request_failover, every=0.2)
 
     async def rejoin(self) -> None:
         """Make the others follow the master, and discard their own writes, as the Sentinels do after ten seconds."""
@@ -56,21 +56,31 @@ class Replicated:
         return (master["num-slaves"], master["num-other-sentinels"]) == (len(self.replicas), len(self.sentinels) - 1)
 
 
+def sentinel_url(sentinels: list[Valkey]) -> str:
+    return f"redis+sentinel://{','.join(f'127.0.0.1:{each.port}' for each in sentinels)}/{SERVICE}"
+
+
+@asynccontextmanager
+async def run_sentinel(master: Valkey, epoch: int = 0) -> AsyncIterator[Valkey]:
+    async with new_valkey("--sentinel") as sentinel:
+        configuration = sentinel.directory / "sentinel.conf"
+        configuration.write_text(
+            f"sentinel monitor {SERVICE} 127.0.0.1 {master.port} 1\n"
+            f"sentinel down-after-milliseconds {SERVICE} 600000\n"
+            f"sentinel config-epoch {SERVICE} {epoch}\n"
+        )
+        sentinel.launch(configuration)
+        await eventually(sentinel.answers)
+        yield sentinel
+
+
 @asynccontextmanager
 async def run_replicated(*options: object, replicas: int = 1, sentinels: int = 1) -> AsyncIterator[Replicated]:
     async with AsyncExitStack() as stack:
         servers = [await stack.enter_async_context(run_valkey(*options)) for _ in range(1 + replicas)]
-        watchers = [await stack.enter_async_context(new_valkey("--sentinel")) for _ in range(sentinels)]
-        redis = Replicated(servers, watchers)
+        redis = Replicated(servers, [])
         await redis.rejoin()
-        for sentinel in watchers:
-            configuration = sentinel.directory / "sentinel.conf"
-            configuration.write_text(
-                f"sentinel monitor {SERVICE} 127.0.0.1 {redis.master.port} 1\n"
-                f"sentinel down-after-milliseconds {SERVICE} 600000\n"
-            )
-            sentinel.launch(configuration)
-        for sentinel in watchers:
-            await eventually(sentinel.answers)
+        redis.sentinels = [await stack.enter_async_context(run_sentinel(redis.master)) for _ in range(sentinels)]
+        for sentinel in redis.sentinels:
             await eventually(partial(redis.is_known_to, sentinel), every=0.1)
         yield redis

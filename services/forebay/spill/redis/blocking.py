@@ -5,7 +5,7 @@ command is sent immediately and its reply is read later, so the job and Redis wo
 """
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import cached_property
 from itertools import chain
@@ -18,18 +18,18 @@ from redis.cluster import ClusterNode, RedisCluster
 from redis.connection import Connection, ConnectionPool
 from redis.exceptions import RedisClusterException, RedisError, ResponseError
 from redis.retry import Retry
-from redis.sentinel import Sentinel
 
 from forebay.spill.errors import SpillError, SpillUnavailableError
-from forebay.spill.redis.address import Address, Deployment, parse_url
-from forebay.spill.redis.connection import sentinel_arguments, tls_arguments
+from forebay.spill.redis.address import Address, Deployment, Endpoint, parse_url
+from forebay.spill.redis.blocking_sentinels import BlockingSentinels
+from forebay.spill.redis.connection import tls_arguments
 from forebay.spill.redis.replies import Reply, translate_error
 from forebay.spill.redis.scripts import Command, with_text
-from forebay.spill.settings import TlsFiles
+from forebay.spill.settings import SpillSettings, TlsFiles
 
 CONNECT_TIMEOUT = 5.0
 ANSWER_TIMEOUT = 60.0
-"""Seconds to wait for a reply. It is long because waiting is cheaper than restarting a job."""
+"""Seconds to wait for a reply or a failover. It is long because waiting is cheaper than restarting a job."""
 
 
 Run = Callable[..., Reply]
@@ -147,7 +147,7 @@ class BlockingClient:
     def __init__(self, url: str, tls: TlsFiles) -> None:
         """Raise `SpillSettingsError` if the URL is invalid."""
         self._address = parse_url(url)
-        self._tls = tls
+        self._settings = SpillSettings(url, tls, connect_timeout=CONNECT_TIMEOUT)
         self._pipelines: dict[ConnectionPool, Pipeline] = {}
 
     def run(self, *command: Any) -> Reply:
@@ -156,15 +156,25 @@ class BlockingClient:
         Raises `SpillUnavailableError`, `SpillFullError`, `SpillCheckError` or `SpillAnswerError`.
         """
         try:
-            return self._client.execute_command(*command)  # type: ignore[no-untyped-call]
-        except ResponseError as error:
-            raise translate_error(error, self._address) from error
-        except (RedisError, RedisClusterException, OSError) as error:
-            raise SpillUnavailableError(f"{self._address}: {error}") from error
+            return self._execute(command)
+        except SpillUnavailableError:
+            found_a_master = self._sentinels and "_client" in self.__dict__
+            if not found_a_master:
+                raise
+        # The Sentinels may have replaced the server, which has dropped the connection or become read-only.
+        self._disconnect()
+        return self._execute(command)
 
     def run_script(self, command: Command) -> Reply:
-        """Run a script call like `run`."""
-        return self.run(*with_text(command))
+        """Run a script call like `run`, and again on the new master if a Sentinel failover has begun.
+
+        An old master accepts writes for about ten seconds, and then discards them.
+        """
+        reply = self.run(*with_text(command))
+        while self._sentinels and self._sentinels.has_failover_begun():
+            self._disconnect()
+            reply = self.run(*with_text(command))
+        return reply
 
     def submit(self, key: str, *command: Any) -> PendingReply:
         """Send a command for `key` without waiting for its reply.
@@ -180,6 +190,19 @@ class BlockingClient:
 
     def close(self) -> None:
         """Close all connections. The next command reconnects."""
+        self._disconnect()
+        if sentinels := self.__dict__.pop("_sentinels", None):
+            sentinels.close()
+
+    def _execute(self, command: tuple[Any, ...]) -> Reply:
+        try:
+            return self._client.execute_command(*command)  # type: ignore[no-untyped-call]
+        except ResponseError as error:
+            raise translate_error(error, self._address) from error
+        except (RedisError, RedisClusterException, OSError) as error:
+            raise SpillUnavailableError(f"{self._address}: {error}") from error
+
+    def _disconnect(self) -> None:
         self._pipelines.clear()
         if client := self.__dict__.pop("_client", None):
             client.close()
@@ -188,7 +211,7 @@ class BlockingClient:
         """Return the pipeline to the server that holds a key, or None if that server is unknown."""
         try:
             pool = self._pool(key)
-        except (RedisError, RedisClusterException, OSError):
+        except (RedisError, RedisClusterException, OSError, SpillUnavailableError):
             return None
         pipeline = self._pipelines.get(pool)
         if pipeline is None or not pipeline.is_usable:
@@ -202,14 +225,21 @@ class BlockingClient:
         return client.connection_pool
 
     @cached_property
+    def _sentinels(self) -> BlockingSentinels | None:
+        if self._address.deployment is Deployment.SENTINEL:
+            return BlockingSentinels(self._address, self._settings)
+        return None
+
+    @cached_property
     def _client(self) -> "Redis | RedisCluster":
-        client = _new_client(self._address, self._tls)
+        endpoints = [self._sentinels.find_master(ANSWER_TIMEOUT)] if self._sentinels else self._address.endpoints
+        client = _new_client(self._address, endpoints, self._settings.tls)
         # By default redis-py builds a dictionary for each of millions of entries.
         client.set_response_callback("XRANGE", _flat if isinstance(client, RedisCluster) else _unchanged)
         return client
 
 
-def _new_client(address: Address, tls: TlsFiles) -> "Redis | RedisCluster":
+def _new_client(address: Address, endpoints: Sequence[Endpoint], tls: TlsFiles) -> "Redis | RedisCluster":
     common: dict[str, Any] = {
         "username": address.username,
         "password": address.password,
@@ -219,23 +249,15 @@ def _new_client(address: Address, tls: TlsFiles) -> "Redis | RedisCluster":
     }
     if address.tls:
         common |= {"ssl": True, **tls_arguments(address, tls)}
-    endpoints = address.endpoints
     if address.deployment is Deployment.CLUSTER:
         nodes = [ClusterNode(host, port) for host, port in endpoints]  # type: ignore[no-untyped-call]
         return RedisCluster(startup_nodes=nodes, **common)
     if address.deployment is Deployment.UNIX:
         return Redis(unix_socket_path=address.path, db=address.db, **common)
     if address.deployment is Deployment.SENTINEL:
-        return _master(address, tls, common)
+        # `run` repeats a command itself, after it has asked for the master again.
+        common["retry"] = Retry(NoBackoff(), 0)
     return Redis(endpoints[0].host, endpoints[0].port, db=address.db, **common)
-
-
-def _master(address: Address, tls: TlsFiles, common: dict[str, Any]) -> Redis:
-    sentinel = Sentinel([])  # type: ignore[no-untyped-call]
-    attempts = sentinel_arguments(address, tls, CONNECT_TIMEOUT)
-    sentinel.sentinels = [Redis(retry=Retry(NoBackoff(), 0), **arguments) for arguments in attempts]
-    master: Redis = sentinel.master_for(address.service, db=address.db, **common)  # type: ignore[no-untyped-call]
-    return master
 
 
 def _unchanged(reply: Reply, **_: Any) -> Reply:

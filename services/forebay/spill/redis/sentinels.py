@@ -27,6 +27,10 @@ RELOAD_SECONDS = 5.0
 Question = asyncio.Task[MasterReport | None]
 
 
+class FailoverError(SpillUnavailableError):
+    """The Sentinels are replacing the master."""
+
+
 class Sentinels:
     """The Sentinels of one client."""
 
@@ -59,17 +63,18 @@ class Sentinels:
         return _reports(list(awaited.values()))
 
     async def find_master(self) -> Endpoint:
-        """Return the master. Raises `SpillUnavailableError` if there is none, or it is being replaced."""
+        """Return the master. Raises `SpillUnavailableError` if there is none, and `FailoverError` during a failover."""
         questions = [link.ask(self.address) for link in self._links]
         _, pending = await asyncio.wait(questions, timeout=ANSWER_SECONDS)
         while pending and all(report.is_down for report in _reports(questions)):
             _, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
         report = latest(_reports(questions))
+        # Valkey also reports a working master as down at the start of a planned failover.
+        if report and report.stage is not Stage.SETTLED:
+            raise FailoverError(f"the Sentinels are replacing the master {report.endpoint}")
         if report is None or report.is_down:
             details = "; ".join(f"{link.endpoint}: {link.problem}" for link in self._links if link.problem)
             raise SpillUnavailableError(f"no Sentinel reports an available master: {details}")
-        if report.stage is not Stage.SETTLED:
-            raise SpillUnavailableError(f"the Sentinels are replacing the master {report.endpoint}")
         self.epoch = report.epoch
         return report.endpoint
 

@@ -11,7 +11,7 @@ from support.common.lossy_proxy import TcpProxy
 from support.conduit.readings import consume
 from support.peers.valkey import is_synchronized
 from support.spill.acl import documented_user
-from support.spill.failover import run_replicated
+from support.spill.failover import run_replicated, sentinel_url
 
 URI = "/plant/press"
 FURTHER = pytest.mark.long("a further deployment")
@@ -78,7 +78,7 @@ def start(make_node, stack, attach):
 )
 async def test_planned_failover_loses_no_confirmed_sample(stack, start, replicas, sentinels, listed, overflow):
     redis = await stack.enter_async_context(run_replicated(replicas=replicas, sentinels=sentinels))
-    gateway = await start(redis.url_of(redis.sentinels[:listed]), overflow)
+    gateway = await start(sentinel_url(redis.sentinels[:listed]), overflow)
     await gateway.fail_over(redis)
     await gateway.assert_complete()
 
