@@ -406,7 +406,7 @@ class PatternMap(ValueType):
             try:
                 self.values.read(text)
             except PydanticCustomError as error:
-                raise validation_error(f"for {quote_value(key)}, {error.message()}") from None
+                raise validation_error(f"key {quote_value(key)}: {error.message()}") from None
         return texts
 
     def schema(self) -> dict[str, Any]:

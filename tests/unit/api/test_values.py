@@ -74,7 +74,7 @@ def test_field_value_within_bounds_is_accepted(field, value, read):
 @pytest.mark.parametrize(
     ("field", "value", "message"),
     [
-        ("words", {"a": "b", "c": "D"}, "for 'c', 'D' is invalid; expected small letters"),
+        ("words", {"a": "b", "c": "D"}, "key 'c': 'D' is invalid; expected small letters"),
         ("count", 0, "0 is too small; expected 1 to 100"),
         ("count", 101, "101 is too large; expected 1 to 100"),
         ("count", "7", "'7' is not an integer; expected 1 to 100"),
