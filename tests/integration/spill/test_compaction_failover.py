@@ -1,13 +1,15 @@
 """A compaction follows a Sentinel failover, and reports only what the new master has."""
 
 import asyncio
-import threading
+import socket
+import subprocess
+import sys
 
 import pytest
 
 from forebay.spill import Kind, SpillUnavailableError
 from forebay.spill.compaction import Compactor
-from forebay.spill.redis import blocking
+from forebay.spill.redis import blocking, blocking_sentinels
 from integration.spill.conftest import connect
 from integration.spill.test_compaction import AFTER, BEFORE, fill, stored_entries
 from support.common.eventually import eventually
@@ -94,6 +96,10 @@ async def test_job_waits_for_a_failover_until_its_timeout(redis, monkeypatch):
     with Compactor.connect(redis.url, "outfeed", "uid") as compactor:
         with monkeypatch.context() as patch:
             patch.setattr(blocking, "ANSWER_TIMEOUT", 0.2)
+            with pytest.raises(SpillUnavailableError, match=r"are replacing the master .* within 0\.2 s"):
+                compactor.owners()
+            # The time is up for later commands too. Another wait would now raise TypeError.
+            patch.setattr(blocking_sentinels, "POLL_SECONDS", None)
             with pytest.raises(SpillUnavailableError, match="are replacing the master"):
                 compactor.owners()
         asking = asyncio.create_task(asyncio.to_thread(compactor.owners))
@@ -104,10 +110,40 @@ async def test_job_waits_for_a_failover_until_its_timeout(redis, monkeypatch):
         assert await asking == ["peer"]
 
 
-async def test_closed_compactor_leaves_no_thread_and_can_connect_again(valkey):
+async def test_job_waits_for_a_silent_sentinel_only_once(valkey, monkeypatch):
+    monkeypatch.setattr(blocking, "CONNECT_TIMEOUT", 1.5)
+    monkeypatch.setattr(blocking_sentinels, "_silent_until", {})
+    await fill_server(valkey.url)
     async with run_sentinel(valkey) as sentinel:
-        compactor = Compactor.connect(sentinel_url([sentinel]), "outfeed", "uid")
-        for _ in range(2):
-            with compactor:
-                assert compactor.owners() == []
-            assert "forebay-sentinels" not in [each.name for each in threading.enumerate()]
+        with socket.create_server(("127.0.0.1", 0)) as silent:
+            url = sentinel_url([sentinel]).replace("//", f"//127.0.0.1:{silent.getsockname()[1]},")
+            for _ in range(2):
+                with Compactor.connect(url, "outfeed", "uid") as compactor:
+                    assert compact(compactor, "peer").done
+            silent.setblocking(False)
+            silent.accept()[0].close()
+            with pytest.raises(BlockingIOError):
+                silent.accept()
+
+
+FORKING_PROGRAM = """
+import os, sys
+from forebay.spill.compaction import Compactor
+
+def leave_open():
+    with Compactor.connect(sys.argv[1], "outfeed", "uid") as compactor:
+        yield compactor
+
+suspended = leave_open()
+compactor = next(suspended)
+compactor.seal("peer")
+if child := os.fork():
+    assert os.waitpid(child, 0)[1] == 0
+compactor.seal("peer")
+"""
+
+
+async def test_program_can_fork_with_a_compactor_and_exit_without_closing_it(redis):
+    command = [sys.executable, "-c", FORKING_PROGRAM, redis.url]
+    result = await asyncio.to_thread(subprocess.run, command, timeout=60, check=False)
+    assert result.returncode == 0

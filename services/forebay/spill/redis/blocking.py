@@ -25,7 +25,7 @@ from forebay.spill.redis.blocking_sentinels import BlockingSentinels
 from forebay.spill.redis.connection import tls_arguments
 from forebay.spill.redis.replies import Reply, translate_error
 from forebay.spill.redis.scripts import Command, with_text
-from forebay.spill.settings import SpillSettings, TlsFiles
+from forebay.spill.settings import TlsFiles
 
 CONNECT_TIMEOUT = 5.0
 ANSWER_TIMEOUT = 60.0
@@ -147,7 +147,7 @@ class BlockingClient:
     def __init__(self, url: str, tls: TlsFiles) -> None:
         """Raise `SpillSettingsError` if the URL is invalid."""
         self._address = parse_url(url)
-        self._settings = SpillSettings(url, tls, connect_timeout=CONNECT_TIMEOUT)
+        self._tls = tls
         self._pipelines: dict[ConnectionPool, Pipeline] = {}
 
     def run(self, *command: Any) -> Reply:
@@ -158,8 +158,7 @@ class BlockingClient:
         try:
             return self._execute(command)
         except SpillUnavailableError:
-            found_a_master = self._sentinels and "_client" in self.__dict__
-            if not found_a_master:
+            if self._sentinels is None or not self._has_server:
                 raise
         # The Sentinels may have replaced the server, which has dropped the connection or become read-only.
         self._disconnect()
@@ -224,16 +223,20 @@ class BlockingClient:
             client = client.get_redis_connection(client.get_node_from_key(key))  # type: ignore[no-untyped-call]
         return client.connection_pool
 
+    @property
+    def _has_server(self) -> bool:
+        return "_client" in self.__dict__
+
     @cached_property
     def _sentinels(self) -> BlockingSentinels | None:
         if self._address.deployment is Deployment.SENTINEL:
-            return BlockingSentinels(self._address, self._settings)
+            return BlockingSentinels(self._address, self._tls, CONNECT_TIMEOUT)
         return None
 
     @cached_property
     def _client(self) -> "Redis | RedisCluster":
         endpoints = [self._sentinels.find_master(ANSWER_TIMEOUT)] if self._sentinels else self._address.endpoints
-        client = _new_client(self._address, endpoints, self._settings.tls)
+        client = _new_client(self._address, endpoints, self._tls)
         # By default redis-py builds a dictionary for each of millions of entries.
         client.set_response_callback("XRANGE", _flat if isinstance(client, RedisCluster) else _unchanged)
         return client

@@ -12,23 +12,16 @@ from redis.backoff import NoBackoff
 from redis.exceptions import RedisError, ResponseError
 
 from forebay.runtime.tasks import finished
-from forebay.spill.errors import SpillUnavailableError
 from forebay.spill.redis.address import Address, Endpoint
 from forebay.spill.redis.connection import sentinel_arguments
-from forebay.spill.redis.sentinel_reports import MasterReport, Stage, latest
+from forebay.spill.redis.sentinel_reports import ANSWER_SECONDS, MasterReport, Stage, describe_problem, usable_master
 from forebay.spill.redis.tcp import TcpConnection, TlsConnection
 from forebay.spill.settings import SpillSettings
 
-ANSWER_SECONDS = 1.0
-"""A Sentinel that takes longer counts as silent, until it answers in time again."""
 RELOAD_SECONDS = 5.0
 """Time after a failover in which a service connects to the new master and loads its backlogs."""
 
 Question = asyncio.Task[MasterReport | None]
-
-
-class FailoverError(SpillUnavailableError):
-    """The Sentinels are replacing the master."""
 
 
 class Sentinels:
@@ -68,13 +61,7 @@ class Sentinels:
         _, pending = await asyncio.wait(questions, timeout=ANSWER_SECONDS)
         while pending and all(report.is_down for report in _reports(questions)):
             _, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
-        report = latest(_reports(questions))
-        # Valkey also reports a working master as down at the start of a planned failover.
-        if report and report.stage is not Stage.SETTLED:
-            raise FailoverError(f"the Sentinels are replacing the master {report.endpoint}")
-        if report is None or report.is_down:
-            details = "; ".join(f"{link.endpoint}: {link.problem}" for link in self._links if link.problem)
-            raise SpillUnavailableError(f"no Sentinel reports an available master: {details}")
+        report = usable_master(_reports(questions), {link.endpoint: link.problem for link in self._links})
         self.epoch = report.epoch
         return report.endpoint
 
@@ -136,10 +123,7 @@ class _SentinelLink:
             self.problem = self.problem or str(error) or f"no answer within {seconds:g} s"
             await self._disconnect()
             return None
-        if report is None:
-            self.problem = f"{service} is unknown"
-        else:
-            self.problem = f"{service} is down" if report.is_down else ""
+        self.problem = describe_problem(report, service)
         return report
 
     async def _disconnect(self) -> None:
@@ -163,10 +147,8 @@ async def _read_report(client: Redis, service: str) -> MasterReport | None:
         return None
     report = MasterReport.parse(masters[service])
     if report.stage is Stage.PROMOTED:
-        # A dead replica prolongs this stage. A user who may not ask for the new master waits for its end.
         with suppress(ResponseError):
             command = ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", service)
-            if found := await client.execute_command(*command):  # type: ignore[no-untyped-call]
-                promoted = Endpoint(found[0].decode(), int(found[1]))
-                return report._replace(stage=Stage.SETTLED, endpoint=promoted, is_down=False)
+            found = await client.execute_command(*command)  # type: ignore[no-untyped-call]
+            return report.with_promoted(found)
     return report
