@@ -75,6 +75,15 @@ async def test_commit_is_refused_if_only_the_old_master_has_its_output(redis, co
     assert await stored_entries(redis.master.url) == AFTER
 
 
+async def test_job_notices_a_failover_after_a_sentinel_has_answered_late(redis, compactor, monkeypatch):
+    monkeypatch.setattr(blocking_sentinels, "ANSWER_SECONDS", 0)
+    staged = stage(compactor, "peer")
+    await wait_for_replica(redis)
+    await redis.fail_over()
+    assert compactor.commit(*staged).done
+    assert await stored_entries(redis.master.url) == AFTER
+
+
 async def test_job_continues_after_its_master_has_become_a_replica(redis, compactor):
     await redis.fail_over()
     await redis.rejoin()

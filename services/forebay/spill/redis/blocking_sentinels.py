@@ -95,8 +95,9 @@ class _SentinelLink:
         asked_at = time.monotonic()
         self.problem = ""
         report = self._try_logins()
-        is_slow = time.monotonic() - asked_at > ANSWER_SECONDS
-        _silent_until[self.endpoint] = time.monotonic() + SKIP_SECONDS if is_slow else 0.0
+        # A late report is worth the wait: without it, the job could miss a failover.
+        waited_in_vain = report is None and time.monotonic() - asked_at > ANSWER_SECONDS
+        _silent_until[self.endpoint] = time.monotonic() + SKIP_SECONDS if waited_in_vain else 0.0
         return report
 
     def close(self) -> None:

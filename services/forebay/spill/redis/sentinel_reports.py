@@ -8,7 +8,7 @@ from forebay.spill.errors import SpillUnavailableError
 from forebay.spill.redis.address import Endpoint
 
 ANSWER_SECONDS = 1.0
-"""A Sentinel that takes longer counts as silent, until it answers in time again."""
+"""Time without a report after which a Sentinel can count as silent."""
 
 
 class FailoverError(SpillUnavailableError):
