@@ -4,13 +4,13 @@ Unlike most tests, these shorten no timer: each runs `forebay serve`, and only p
 """
 
 import asyncio
-from contextlib import AsyncExitStack
+from contextlib import AsyncExitStack, suppress
 from email.utils import formatdate
 from itertools import count
 
 import pytest
 
-from forebay.client import AnnouncerClient, NotStoredError, OutfeedClient, Store
+from forebay.client import AnnouncerClient, NotStoredError, OutfeedClient, Store, UnavailableError
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.client.conduitservice import ConduitClient
 from forebay.client.router import Dropped, Process
@@ -167,6 +167,16 @@ async def test_worker_keeps_its_job_and_the_order_of_its_key_through_a_crash_of_
     assert events == [(event, body) for body in bodies for event in ("start", "end")]
 
 
+async def when_available(call):
+    """Like `eventually`, but also retry after UNAVAILABLE, as the manual tells clients to."""
+
+    async def attempt():
+        with suppress(UnavailableError):
+            return await call()
+
+    return await eventually(attempt)
+
+
 async def offer_articles(server, message_ids):
     headers = f"Path: a\r\nFrom: a@example.com\r\nNewsgroups: misc.test\r\nSubject: a\r\nDate: {formatdate()}\r\n"
     articles = [b"%sMessage-ID: %s\r\n\r\ntext\r\n" % (headers.encode(), each) for each in message_ids]
@@ -206,12 +216,17 @@ async def test_outfeed_keeps_a_failing_article_through_a_crash_until_it_is_repla
             return [each async for each in client.dead_letters("east")]
 
     await offer_articles(server, MESSAGE_IDS[:1])
-    await eventually(dead_letters, within=120)
+    await when_available(dead_letters)
+    # An Outfeed serves before it has loaded its backlogs, and must not answer meanwhile that there are no dead letters.
+    redis.freeze()
     await server.crash()
-    await eventually(dead_letters, within=120)
+    with pytest.raises(UnavailableError, match="peer east"):
+        await dead_letters()
+    redis.thaw()
+    await when_available(dead_letters)
     peer.check_reply = b""
     async with OutfeedClient.connect(server.address) as client:
-        assert await client.replay("east") == 1
+        assert await when_available(lambda: client.replay("east")) == 1
     await eventually(lambda: list(peer.articles) == MESSAGE_IDS[:1])
 
 
