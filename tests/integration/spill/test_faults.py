@@ -275,7 +275,7 @@ async def test_unresponsive_redis_is_treated_as_unavailable(clients: Clients, va
     spill = await clients(lease_ttl=600)
     spool = await loaded(spill)
     valkey.freeze()
-    with overridden(spill, answer_timeout=0.3), pytest.raises(SpillUnavailableError, match="did not answer within"):
+    with overridden(spill, answer_timeout=0.3), pytest.raises(SpillUnavailableError, match=r"within 0\.3 s"):
         await spool.append(Kind.BACKLOG, [b"a"])
     valkey.thaw()
     await spill.ready()
@@ -283,6 +283,22 @@ async def test_unresponsive_redis_is_treated_as_unavailable(clients: Clients, va
     # The first append was sent and may have been applied; the metadata matches the stream either way.
     assert (await contents(spool))[Kind.BACKLOG] in ([b"b"], [b"a", b"b"])
     assert spool.state.backlog.entries == len(await drain(spool))
+
+
+async def test_all_callers_learn_why_a_connection_failed(clients: Clients, valkey: Valkey) -> None:
+    spill = await clients(lease_ttl=600)
+    spool = await loaded(spill)
+    valkey.freeze()
+    # Reads and appends use different connections, and only the append's times out.
+    reading = asyncio.create_task(spill.owners())
+    await settle()
+    with overridden(spill, answer_timeout=0.3), pytest.raises(SpillUnavailableError, match=r"within 0\.3 s"):
+        await spool.append(Kind.BACKLOG, [b"a"])
+    with pytest.raises(SpillUnavailableError, match=r"within 0\.3 s"):
+        await spill.owners()
+    with pytest.raises(SpillUnavailableError, match=r"within 0\.3 s"):
+        await reading
+    valkey.thaw()
 
 
 async def test_client_keeps_reconnecting_to_an_unresponsive_redis(clients: Clients, valkey: Valkey) -> None:

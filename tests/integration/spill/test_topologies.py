@@ -206,10 +206,11 @@ async def test_client_follows_sentinel_failover_when_the_master_hangs() -> None:
         await spool.append(Kind.BACKLOG, [b"a"])
         await eventually(lambda: has_backlog(sentinels.replica))
         sentinels.master.freeze()
-        await set_down_after(sentinels, 500)
-        with overridden(spill, answer_timeout=0.5, connect_timeout=0.5):
-            with pytest.raises(SpillUnavailableError, match="did not answer within"):
+        with overridden(spill, connect_timeout=0.5):
+            timed_out = pytest.raises(SpillUnavailableError, match=r"did not answer within 0\.5 s")
+            with overridden(spill, answer_timeout=0.5), timed_out:
                 await spool.append(Kind.BACKLOG, [b"b"])
+            await set_down_after(sentinels, 500)
             await eventually(lambda: try_load(spool))
         sentinels.master.thaw()
         assert await drain(spool) == [b"a"]

@@ -41,7 +41,7 @@ async def test_write_is_confirmed_unless_the_master_is_replaced(monkeypatch, cop
     await guard.open()
     with nullcontext() if is_confirmed else pytest.raises(SpillUnavailableError, match="with new:1"):
         assert await guard.run(send, [("SET",)]) == [b"OK"]
-    await guard.close()
+    await guard.close("the test has ended")
     assert (sentinels.survey.call_count, end.called) == (1 + len(surveys), not is_confirmed)
 
 
@@ -59,7 +59,7 @@ async def test_distant_sentinel_is_not_asked_for_each_write_while_a_replica_is_d
     for _ in range(100):
         now.return_value += 0.001
         await guard.run(send, [("SET",)])
-    await guard.close()
+    await guard.close("the test has ended")
     assert sentinels.survey.call_count == 3
 
 
@@ -83,7 +83,7 @@ async def test_only_a_lasting_delay_ends_the_wait_for_a_replica(monkeypatch):
         for _ in range(writes):
             await guard.run(send, [("SET",)])
         assert ("lags" in guard.risk) == is_skipped
-    await guard.close()
+    await guard.close("the test has ended")
 
 
 async def test_busy_service_does_not_trust_a_report_for_longer(monkeypatch):
@@ -104,4 +104,4 @@ async def test_busy_service_does_not_trust_a_report_for_longer(monkeypatch):
         await guard.run(send, [("SET",)])
     with pytest.raises(SpillUnavailableError, match="with new:1"):
         await guard.run(send, [("SET",)])
-    await guard.close()
+    await guard.close("the test has ended")

@@ -101,9 +101,9 @@ class PipelinedConnection:
                 future.set_exception(error)
         self._pending.clear()
 
-    async def close(self) -> None:
-        """Close the connection, and fail all pending batches."""
-        self.fail(SpillUnavailableError("the connection to Redis was closed"))
+    async def close(self, reason: str) -> None:
+        """Close the connection, and fail all pending batches with `reason`."""
+        self.fail(SpillUnavailableError(reason))
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)

@@ -108,9 +108,9 @@ class FailoverGuard:
         await self._refresh()
         self._watching = asyncio.create_task(self._watch())
 
-    async def close(self) -> None:
-        """Stop watching, and fail the writes that are held."""
-        self._failure = self._failure or "the connection to Redis was closed"
+    async def close(self, reason: str) -> None:
+        """Stop watching, and fail the writes that are held with `reason`."""
+        self._failure = self._failure or reason
         if self._watching:
             self._watching.cancel()
             await asyncio.wait([self._watching])

@@ -98,13 +98,15 @@ class RedisServer:
             try:
                 self._session = session
                 self._up.set()
-                self._error = await asyncio.shield(session.lost)
+                await asyncio.shield(session.lost)
             finally:
                 self._ended()
                 await session.close()
             self._listener.left(self, self._error)
 
     def _ended(self) -> None:
+        if self._session and self._session.lost.done():
+            self._error = self._session.lost.result()
         self._session = None
         self._up.clear()
 

@@ -82,14 +82,14 @@ class RedisSession:
             PipelinedConnection(new_connection(address, endpoint, settings), self.fail) for _ in range(3)
         ]
         self._append, self._work, self._fence = self._connections
-        self._read: Send = partial(self._work.run, deadline=settings.answer_timeout)
+        self._read: Send = partial(self._run, self._work)
         self._guard = FailoverGuard(sentinels, endpoint, self._read, self.fail) if sentinels and endpoint else None
         self._send_work = self._writer(self._work, is_synced=False)
         self._send_append = self._writer(self._append, is_synced=settings.durability == "always" and address.persistent)
 
     def _writer(self, connection: PipelinedConnection, *, is_synced: bool) -> Send:
         """Return the function that writes through a connection, and waits for the disk and replicas as required."""
-        send: Send = partial(connection.run, deadline=self._settings.answer_timeout)
+        send: Send = partial(self._run, connection)
         if is_synced:
             send = partial(self._run_synced, connection)
         if self._guard:
@@ -107,6 +107,9 @@ class RedisSession:
             return self._slow_syncs >= SLOW_SYNCS
         (reply,) = await self._read([("CONFIG", "GET", "appendfsync")])
         return _setting(reply) == "everysec"
+
+    async def _run(self, connection: PipelinedConnection, commands: Sequence[Command]) -> list[Reply]:
+        return await connection.run(commands, self._settings.answer_timeout)
 
     async def _run_synced(self, connection: PipelinedConnection, commands: Sequence[Command]) -> list[Reply]:
         began = time.monotonic()
@@ -139,7 +142,7 @@ class RedisSession:
     async def run_fence(self, commands: Sequence[Command]) -> list[Reply]:
         """Run commands, then wait until all earlier writes are on disk. Raises `SpillUnavailableError`."""
         if not self._address.persistent:
-            return await self._fence.run(commands, self._settings.answer_timeout)
+            return await self._run(self._fence, commands)
         return await run_durably(self._fence, commands)
 
     def fail(self, error: SpillUnavailableError) -> None:
@@ -149,10 +152,12 @@ class RedisSession:
             self._on_ended()
 
     async def close(self) -> None:
-        """Close all connections."""
-        closing = [connection.close() for connection in self._connections]
+        """Close all connections. Waiting callers get the reason for which the session ended."""
+        self.fail(SpillUnavailableError("the connection to Redis was closed"))
+        reason = str(self.lost.result())
+        closing = [connection.close(reason) for connection in self._connections]
         if self._guard:
-            closing.append(self._guard.close())
+            closing.append(self._guard.close(reason))
         await asyncio.gather(*closing, return_exceptions=True)
 
     async def _connect(self) -> str:
