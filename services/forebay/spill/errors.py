@@ -3,6 +3,9 @@
 from forebay.runtime import ForebayError
 from forebay.spill.durable import Durable
 
+RELOAD_REMEDY = "wait until the service has loaded its data from Redis"
+"""Ends the message of a `LeaseLostError`, which a service passes on to its callers."""
+
 
 class SpillError(ForebayError):
     """Base of all errors of this package."""

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from redis.exceptions import ResponseError
 
 from forebay.runtime import Supervisor
-from forebay.spill.errors import LeaseLostError, SpillCheckError, SpillUnavailableError
+from forebay.spill.errors import RELOAD_REMEDY, LeaseLostError, SpillCheckError, SpillUnavailableError
 from forebay.spill.keys import OwnerKeys
 from forebay.spill.metrics import SpillMetrics
 from forebay.spill.redis import scripts
@@ -133,7 +133,7 @@ class LeaseHolder:
         writes = int(fields.get(b"writes", 0))
         if fields.get(b"lease") != lease.token or writes < lease.writes:
             self.void()
-            raise LeaseLostError(f"{self.keys.prefix} has another holder, or Redis lost data: load the spool again")
+            raise LeaseLostError(f"{self.keys.prefix} has another holder, or Redis lost data: {RELOAD_REMEDY}")
         lease.writes = writes
 
     def invalidate(self) -> None:
@@ -157,7 +157,7 @@ class LeaseHolder:
             if isinstance(reply, list) and reply and reply[0] == b"LOST":
                 self.void()
                 raise LeaseLostError(
-                    f"{self.keys.prefix} has another holder, its lease expired or Redis lost data: load the spool again"
+                    f"{self.keys.prefix} has another holder, its lease expired or Redis lost data: {RELOAD_REMEDY}"
                 )
             if command[0] == "EVALSHA" and not isinstance(reply, ResponseError):
                 lease.writes += 1
@@ -199,7 +199,7 @@ class LeaseHolder:
         if self._lease and self._lease.expired(asyncio.get_running_loop().time()):
             self.void()
         if self._lease is None:
-            raise LeaseLostError(f"the lease of {self.keys.prefix} is not held: load the spool again")
+            raise LeaseLostError(f"the lease of {self.keys.prefix} is not held: {RELOAD_REMEDY}")
         return self._lease
 
     async def _try_acquire(self, run_id: str) -> list[Reply]:

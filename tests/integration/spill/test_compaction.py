@@ -327,7 +327,7 @@ async def test_staging_fails_if_its_stream_expires_while_being_written(filled, c
         compactor._client.run("UNLINK", name)
         yield 1, b"too late"
 
-    with pytest.raises(SpillUnavailableError, match="has expired"):
+    with pytest.raises(SpillUnavailableError, match="has expired or was discarded by a failover"):
         compactor.stage(plan, Kind.BACKLOG, rows(), 1_000_000)
 
 

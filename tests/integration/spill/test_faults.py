@@ -78,7 +78,7 @@ async def test_client_that_lost_the_lease_cannot_modify_the_spool(clients: Clien
     await old.append(Kind.BACKLOG, [b"a"])
     await valkey.command("HSET", "forebay:{outfeed/uid/peer}:meta", "expires", 0)
     new = await loaded(second)
-    with pytest.raises(LeaseLostError, match="another holder"):
+    with pytest.raises(LeaseLostError, match=r"another holder.*: wait until the service has loaded"):
         await old.append(Kind.BACKLOG, [b"b"])
     with pytest.raises(LeaseLostError):
         await old.promote(0)

@@ -95,7 +95,7 @@ class StagingWriter:
             pending, stream, entries = self._sent.popleft()
             if pending.result() != entries:
                 raise SpillUnavailableError(
-                    f"{stream} has expired while it was being written: run the compaction again"
+                    f"{stream} has expired or was discarded by a failover: run the compaction again"
                 )
 
 

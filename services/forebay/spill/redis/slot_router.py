@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from redis.exceptions import AskError, MovedError, NoScriptError, ReadOnlyError, ResponseError, TryAgainError
 
-from forebay.spill.errors import LeaseLostError, SpillError, SpillUnavailableError
+from forebay.spill.errors import RELOAD_REMEDY, LeaseLostError, SpillError, SpillUnavailableError
 from forebay.spill.metrics import SpillMetrics
 from forebay.spill.redis.address import Endpoint
 from forebay.spill.redis.replies import Reply, translate_error
@@ -122,7 +122,7 @@ def translate_reply(error: ResponseError, result: BatchResult) -> SpillError:
 def _session(server: RedisServer, run_id: str | None) -> RedisSession:
     session = server.session()
     if run_id is not None and session.run_id != run_id:
-        raise LeaseLostError(f"{server} was restarted or replaced after the lease was granted: load the spool again")
+        raise LeaseLostError(f"{server} was restarted or replaced after the lease was granted: {RELOAD_REMEDY}")
     return session
 
 

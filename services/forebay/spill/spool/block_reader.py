@@ -4,7 +4,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 from forebay.spill import blocks
-from forebay.spill.errors import LeaseLostError
+from forebay.spill.errors import RELOAD_REMEDY, LeaseLostError
 from forebay.spill.keys import start_after
 from forebay.spill.lease import LeaseHolder
 from forebay.spill.redis.replies import Entry, make_entries
@@ -96,7 +96,7 @@ class BlockReader:
         except blocks.DamagedBlockError as error:
             check_replies(await self._lease_holder.run([("XDEL", stream, block_id)]))
             self._lease_holder.invalidate()
-            raise LeaseLostError(f"{stream}: {error}; load the spool again") from error
+            raise LeaseLostError(f"{stream}: {error}; {RELOAD_REMEDY}") from error
         entries = self.layout.restore(block.entries) if self.layout else block.entries
         return DecodedBlock(block.first, make_entries(block.entry_ids(), entries))
 
