@@ -308,6 +308,7 @@ class ConduitClient(ServiceClient):
             name: The subscription's name.
             prefetch: Maximum samples that are delivered but not acknowledged, up to 65,536. Default: 4096.
             timeout: Seconds to keep retrying while the service or its Spill is unavailable; 0 disables retries.
+                Opening the consumer is not retried.
 
         Returns:
             The consumer, for use with `async with`.
