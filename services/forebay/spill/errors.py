@@ -3,7 +3,7 @@
 from forebay.runtime import ForebayError
 from forebay.spill.durable import Durable
 
-RELOAD_REMEDY = "wait until the service has loaded its data from Redis"
+RELOAD_REMEDY = "try again once the service has loaded its data from Redis"
 """Ends the message of a `LeaseLostError`, which a service passes on to its callers."""
 
 

@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator
 from contextlib import suppress
 
 from forebay.spill.client import Spill
-from forebay.spill.errors import SpillError, SpillHeldError
+from forebay.spill.errors import LeaseLostError, SpillError, SpillHeldError, SpillUnavailableError
 from forebay.spill.spool.metadata import Depth
 from forebay.spill.spool.spool import Spool
 
@@ -18,11 +18,16 @@ async def purge(spill: Spill, wait: float) -> AsyncIterator[Depth]:
     `SpillCheckError`.
     """
     spools = [spill.spool(owner) for owner in await spill.owners()]
-    await _acquire_all(spools, wait)
-    for spool in spools:
-        state = spool.state
-        await spool.purge()
-        yield state.total
+    try:
+        await _acquire_all(spools, wait)
+        for spool in spools:
+            state = spool.state
+            await spool.purge()
+            yield state.total
+    except LeaseLostError as error:
+        raise SpillUnavailableError(
+            "a lease was lost, for example in a restart of Redis: run the purge again"
+        ) from error
     await spill.leave()
 
 

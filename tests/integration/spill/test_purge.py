@@ -5,7 +5,7 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from forebay.spill import Depth, Kind, SpillHeldError, purge
+from forebay.spill import Depth, Kind, SpillHeldError, SpillUnavailableError, purge
 from integration.spill.conftest import FAST_ROTATION, connect, contents
 from support.peers.valkey import run_cluster
 from support.spill.timing import expire_leases
@@ -83,6 +83,19 @@ async def test_next_purge_completes_an_interrupted_purge(valkey):
         async for _ in purge(spill, 30):
             break
     await expire_leases(valkey, 0.5)
+    assert len(await purged(valkey.url)) == 2
+    assert await valkey.command("DBSIZE") == 0
+
+
+async def test_purge_that_loses_a_lease_can_be_repeated(valkey):
+    async with connect(valkey.url) as spill:
+        await release(await fill(spill, *OWNERS[:3]))
+    async with connect(valkey.url) as spill:
+        purging = purge(spill, 30)
+        await anext(purging)
+        await expire_leases(valkey, -1)
+        with pytest.raises(SpillUnavailableError, match="run the purge again"):
+            await anext(purging)
     assert len(await purged(valkey.url)) == 2
     assert await valkey.command("DBSIZE") == 0
 
