@@ -149,7 +149,10 @@ class Spill:
     @property
     def problem(self) -> str:
         """The reason Redis is unusable, or "" if it is usable."""
-        return "" if self.available else self._health.problem
+        servers = self._topology.servers()
+        if not servers:
+            return self._health.problem
+        return next((server.problem for server in servers if not server.available), "")
 
     def authenticate(self, url: str) -> None:
         """Use the credentials and options of a URL for new connections. Open connections stay.

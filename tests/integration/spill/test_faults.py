@@ -78,7 +78,7 @@ async def test_client_that_lost_the_lease_cannot_modify_the_spool(clients: Clien
     await old.append(Kind.BACKLOG, [b"a"])
     await valkey.command("HSET", "forebay:{outfeed/uid/peer}:meta", "expires", 0)
     new = await loaded(second)
-    with pytest.raises(LeaseLostError, match=r"another holder.*: wait until the service has loaded"):
+    with pytest.raises(LeaseLostError, match=r"another holder.*: try again once the service has loaded"):
         await old.append(Kind.BACKLOG, [b"b"])
     with pytest.raises(LeaseLostError):
         await old.promote(0)
@@ -294,6 +294,7 @@ async def test_all_callers_learn_why_a_connection_failed(clients: Clients, valke
     await settle()
     with overridden(spill, answer_timeout=0.3), pytest.raises(SpillUnavailableError, match=r"within 0\.3 s"):
         await spool.append(Kind.BACKLOG, [b"a"])
+    assert spill.problem == "Redis did not answer within 0.3 s"
     with pytest.raises(SpillUnavailableError, match=r"within 0\.3 s"):
         await spill.owners()
     with pytest.raises(SpillUnavailableError, match=r"within 0\.3 s"):

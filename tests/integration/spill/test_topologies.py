@@ -198,6 +198,11 @@ async def test_client_follows_sentinel_failover_after_the_master_dies() -> None:
         await spool.append(Kind.BACKLOG, [b"b"])
         assert await drain(spool) == [b"a", b"b"]
         assert str(sentinels.replica.port) in events[-1].server
+        sentinels.replica.freeze()
+        with overridden(spill, answer_timeout=0.3), pytest.raises(SpillUnavailableError):
+            await spool.append(Kind.BACKLOG, [b"c"])
+        assert spill.problem == "Redis did not answer within 0.3 s", "not the problem of the earlier master"
+        sentinels.replica.thaw()
 
 
 async def test_client_follows_sentinel_failover_when_the_master_hangs() -> None:

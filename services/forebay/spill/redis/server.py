@@ -65,6 +65,11 @@ class RedisServer:
         return self._session is not None
 
     @property
+    def problem(self) -> str:
+        """Why the last session ended or the last attempt to connect failed."""
+        return str(self._error)
+
+    @property
     def failing_over(self) -> bool:
         """Whether Sentinels are replacing a master that still worked, or just have."""
         return self._sentinels is not None and self._sentinels.failing_over
