@@ -152,7 +152,7 @@ class Spill:
         servers = self._topology.servers()
         if not servers:
             return self._health.problem
-        return next((server.problem for server in servers if not server.available), "")
+        return next((server.last_problem for server in servers if not server.available), "")
 
     def authenticate(self, url: str) -> None:
         """Use the credentials and options of a URL for new connections. Open connections stay.

@@ -65,7 +65,7 @@ class RedisServer:
         return self._session is not None
 
     @property
-    def problem(self) -> str:
+    def last_problem(self) -> str:
         """Why the last session ended or the last attempt to connect failed."""
         return str(self._error)
 
