@@ -25,9 +25,7 @@ async def purge(spill: Spill, wait: float) -> AsyncIterator[Depth]:
             await spool.purge()
             yield state.total
     except LeaseLostError as error:
-        raise SpillUnavailableError(
-            "a lease was lost, for example in a restart of Redis: run the purge again"
-        ) from error
+        raise SpillUnavailableError("a lease was lost, for example in a restart of Redis") from error
     await spill.leave()
 
 

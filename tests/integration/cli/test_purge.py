@@ -1,10 +1,13 @@
 """`forebay spill purge` on a real Valkey."""
 
+import asyncio
+
 import pytest
 
 from forebay.spill import Kind
 from integration.cli.command import forebay
 from integration.spill.conftest import connect
+from support.common.eventually import eventually
 from support.peers.valkey import run_valkey
 
 pytestmark = pytest.mark.slow
@@ -71,6 +74,33 @@ async def test_purge_exits_with_status_3_when_redis_is_unavailable():
     result = await forebay("spill", "purge", "outfeed", "uid", "--url", "redis://127.0.0.1:1", "--wait", "0.5")
     assert result.status == 3
     assert "Redis did not become available within 0.5 s" in result.err
+
+
+@pytest.mark.parametrize("fault", ["outage", "lost lease"])
+async def test_interrupted_purge_exits_with_status_3_and_can_be_repeated(valkey, fault):
+    arguments = ("spill", "purge", "outfeed", "uid", "--url", valkey.url, "--wait", "100")
+    meta = "forebay:{outfeed/uid/a}:meta"
+
+    async def purge_holds_the_first_lease():
+        return int(await valkey.command("HGET", meta, "leases")) == 2
+
+    async with connect(valkey.url, lease_ttl=600) as spill:
+        first, second = await fill_spools(spill, "a", "b")
+        await first.release()
+        purging = asyncio.create_task(forebay(*arguments, within=120))
+        await eventually(purge_holds_the_first_lease, within=120)
+        if fault == "outage":
+            await valkey.kill()
+        else:
+            await valkey.command("HSET", meta, "lease", "another holder")
+            await second.release()
+        result = await purging
+    assert result.status == 3
+    assert "Run the command again" in result.err
+    await valkey.kill()
+    await valkey.start()
+    assert (await forebay(*arguments, within=120)).status == 0
+    assert await valkey.command("DBSIZE") == 0
 
 
 @pytest.mark.parametrize("options", [(), ("--url", "redis://r.example", "--url-file", "url")])

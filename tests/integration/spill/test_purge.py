@@ -94,7 +94,7 @@ async def test_purge_that_loses_a_lease_can_be_repeated(valkey):
         purging = purge(spill, 30)
         await anext(purging)
         await expire_leases(valkey, -1)
-        with pytest.raises(SpillUnavailableError, match="run the purge again"):
+        with pytest.raises(SpillUnavailableError, match="a lease was lost"):
             await anext(purging)
     assert len(await purged(valkey.url)) == 2
     assert await valkey.command("DBSIZE") == 0

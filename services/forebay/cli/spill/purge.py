@@ -12,7 +12,7 @@ from forebay.cli.output import print_json
 from forebay.cli.spill.location import check_url_file
 from forebay.cli.terminal import echo
 from forebay.runtime import Secret
-from forebay.spill import Depth, Spill, SpillSettings, purge
+from forebay.spill import Depth, Spill, SpillSettings, SpillUnavailableError, purge
 from forebay.spill.redis.address import with_options
 from forebay.util.plurals import Count
 
@@ -31,7 +31,7 @@ def read_url(url: str, file: Path | None, options: str = "") -> Secret:
 async def purge_service(service: str, uid: str, url: Secret, wait: float, output: Output) -> None:
     """Delete all keys of a service and print the totals.
 
-    Raises `UnreachableError` if Redis is unreachable for `wait` seconds, or `SpillError`.
+    Raises `UnreachableError` if Redis is unreachable for `wait` seconds or fails later, or else `SpillError`.
     """
     owners, total = 0, Depth()
     async with _connected(Spill(SpillSettings(url.reveal()), service, uid), wait) as spill:
@@ -58,5 +58,7 @@ async def _connected(spill: Spill, wait: float) -> AsyncIterator[Spill]:
         except TimeoutError:
             raise UnreachableError(f"Redis did not become available within {wait:g} s: {spill.problem}") from None
         yield spill
+    except SpillUnavailableError as error:
+        raise UnreachableError(str(error), "Run the command again when Redis is available.") from error
     finally:
         await spill.close()
