@@ -96,6 +96,7 @@ async def test_interrupted_purge_exits_with_status_3_and_can_be_repeated(valkey,
             await second.release()
         result = await purging
     assert result.status == 3
+    assert ("a lease was lost" in result.err) == (fault == "lost lease")
     assert "Run the command again" in result.err
     await valkey.kill()
     await valkey.start()
