@@ -25,6 +25,7 @@ from support.peers.valkey import Valkey, new_valkey, run_small_valkey, run_valke
 from support.spill.timing import expire_leases, overridden
 
 Clients = Callable[..., Awaitable[Spill]]
+UNANSWERED = r"did not answer within 0\.3 s"
 
 
 async def loaded(spill: Spill) -> Spool:
@@ -275,7 +276,7 @@ async def test_unresponsive_redis_is_treated_as_unavailable(clients: Clients, va
     spill = await clients(lease_ttl=600)
     spool = await loaded(spill)
     valkey.freeze()
-    with overridden(spill, answer_timeout=0.3), pytest.raises(SpillUnavailableError, match=r"within 0\.3 s"):
+    with overridden(spill, answer_timeout=0.3), pytest.raises(SpillUnavailableError, match=UNANSWERED):
         await spool.append(Kind.BACKLOG, [b"a"])
     valkey.thaw()
     await spill.ready()
@@ -292,12 +293,12 @@ async def test_all_callers_learn_why_a_connection_failed(clients: Clients, valke
     # Reads and appends use different connections, and only the append's times out.
     reading = asyncio.create_task(spill.owners())
     await settle()
-    with overridden(spill, answer_timeout=0.3), pytest.raises(SpillUnavailableError, match=r"within 0\.3 s"):
+    with overridden(spill, answer_timeout=0.3), pytest.raises(SpillUnavailableError, match=UNANSWERED):
         await spool.append(Kind.BACKLOG, [b"a"])
     assert spill.problem == "Redis did not answer within 0.3 s"
-    with pytest.raises(SpillUnavailableError, match=r"within 0\.3 s"):
+    with pytest.raises(SpillUnavailableError, match=UNANSWERED):
         await spill.owners()
-    with pytest.raises(SpillUnavailableError, match=r"within 0\.3 s"):
+    with pytest.raises(SpillUnavailableError, match=UNANSWERED):
         await reading
     valkey.thaw()
 
