@@ -18,6 +18,7 @@ sys.path.insert(0, str(Path(__file__).parents[1]))
 from bench.common import MIB, scratch_directory
 from bench.shared_store import Population, SharedStore
 from support.common.eventually import eventually
+from support.common.network_namespace import isolate_network
 from support.kube import pod_network
 from support.kube.apiserver import ApiServer, missing_prerequisites
 from support.kube.client import KubeClient
@@ -55,6 +56,7 @@ async def main() -> None:
     options = parser.parse_args()
     if reason := missing_prerequisites() or pod_network.missing_network_prerequisites():
         sys.exit(reason)
+    isolate_network()
 
     async def measure_teams(cluster: OperatorNamespace) -> None:
         await SharedStore(cluster, Population.of(options.size), line).measure(cluster_wide=not options.roles_only)

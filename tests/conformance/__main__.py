@@ -12,9 +12,10 @@ from collections import Counter
 from pathlib import Path
 from textwrap import indent
 
-from conformance.brokers import BROKERS, isolate
+from conformance.brokers import BROKERS
 from conformance.exceptions import SELF_SELECTING
 from conformance.suites import HERE, SUITES, Run
+from support.common.network_namespace import isolate_network
 
 OUTPUT_LIMIT = 4000
 """Characters shown for each failure."""
@@ -57,7 +58,7 @@ def main() -> int:
     environment = os.environ | {"BIN": str(Path(sys.executable).absolute().parent)}
     if status := subprocess.call([HERE / "install.sh", *options.suites], env=environment):
         return status
-    isolate()
+    isolate_network()  # The suites can then reach nothing but the broker under test.
     results = [asyncio.run(run_suite(suite, options.broker, options.only)) for suite in options.suites]
     return 0 if all(results) else 1
 

@@ -1,8 +1,5 @@
 """The broker under test, on the standard ports of a private network namespace."""
 
-import ctypes
-import os
-import subprocess
 import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -11,21 +8,12 @@ from pathlib import Path
 from cryptography import x509
 
 from support.common.certificate_authority import CertificateAuthority
-from support.common.processes import LIBC
 from support.peers import rabbitmq
 from support.store.server import StoreServer
 
 PORT, TLS_PORT = 5672, 5671
 URL = f"amqp://guest:guest@127.0.0.1:{PORT}"
-CLONE_NEWNET = 0x40000000
 AUTHORITY = CertificateAuthority()
-
-
-def isolate() -> None:
-    """Enter a network namespace with only loopback, where the suites can reach nothing but the broker under test."""
-    if LIBC.unshare(CLONE_NEWNET):
-        sys.exit(f"cannot create a network namespace ({os.strerror(ctypes.get_errno())}): run as root")
-    subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
 
 
 @asynccontextmanager

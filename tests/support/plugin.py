@@ -23,6 +23,7 @@ from support.common.processes import PRELOADED
 pytest_plugins = [
     f"support.suite.{name}"
     for name in (
+        "isolation",
         "selection",
         "quick_cases",
         "runner_overhead",

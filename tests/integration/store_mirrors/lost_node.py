@@ -3,9 +3,7 @@
 import asyncio
 import subprocess
 
-from support.common.processes import LIBC
-from support.conduit.machines import CLONE_NEWNET
-from support.kube.pod_network import batch
+from support.common.network_namespace import isolate_network
 from support.store.server import StoreServer
 from support.store.workload.workers import WorkersPlan, run_workers
 
@@ -30,7 +28,5 @@ def _nft(commands: str) -> None:
 
 
 if __name__ == "__main__":
-    if LIBC.unshare(CLONE_NEWNET):
-        raise OSError("cannot create a network namespace")
-    batch("link set lo up")
+    isolate_network()
     asyncio.run(run_workers(WorkersPlan(3, ("silence primary",)), LostNodeServer))

@@ -1,8 +1,6 @@
 """Machines for embedded nodes: each is a thread with its own event loop and network namespace. They need root."""
 
 import asyncio
-import ctypes
-import os
 import threading
 from collections.abc import AsyncIterator, Coroutine
 from concurrent.futures import ThreadPoolExecutor
@@ -10,10 +8,8 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from typing import Any
 
 from forebay.client.conduit import ConduitNodeSettings, Node
-from support.common.processes import LIBC
+from support.common.network_namespace import isolate_network
 from support.kube.pod_network import batch
-
-CLONE_NEWNET = 0x40000000
 
 
 class Machine:
@@ -43,9 +39,7 @@ class Machine:
 
 
 def _isolate() -> int:
-    if LIBC.unshare(CLONE_NEWNET):
-        raise OSError(ctypes.get_errno(), f"creating a network namespace: {os.strerror(ctypes.get_errno())}")
-    batch("link set lo up")
+    isolate_network()
     return threading.get_native_id()
 
 

@@ -7,7 +7,6 @@ looked at, and NetworkPolicies are not enforced. Run it as a program: `kubelet.p
 
 import asyncio
 import json
-import os
 import signal
 import sys
 from collections.abc import Awaitable, Callable
@@ -180,7 +179,7 @@ def read_access(kubeconfig: Path) -> Access:
 
 async def main(kubeconfig: Path, directory: Path) -> None:
     """Run until SIGTERM."""
-    network = await asyncio.to_thread(PodNetwork, os.getppid())
+    network = await asyncio.to_thread(PodNetwork)
     try:
         async with KubeClient(read_access(kubeconfig)) as client:
             task = asyncio.ensure_future(Kubelet(client, network, directory).run())

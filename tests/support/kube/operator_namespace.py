@@ -29,6 +29,7 @@ from support.kube.apiserver import CHECKOUT, ApiServer
 from support.kube.client import APPLY, Body, KubeClient, path
 from support.kube.helm_chart import only, render
 from support.kube.operator_process import OperatorProcess
+from support.kube.pod_network import require_isolation
 from support.kube.sandbox import RESOLVER
 
 API = "forebay.dev/v1alpha1"
@@ -235,6 +236,7 @@ def render_once(values: str) -> str:
 
 def start_node(server: ApiServer, directory: Path) -> Running:
     """Start the fake node that runs the API server's pods; see kubelet.py."""
+    require_isolation()
     command = [sys.executable, "-m", "support.kube.kubelet", server.kubeconfig, directory]
     return Running(command, directory / "kubelet.log", {**os.environ, **RESOLVER, "PYTHONPATH": str(TESTS)})
 

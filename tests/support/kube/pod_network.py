@@ -1,17 +1,15 @@
 """A network of pods on this machine: a bridge, an address for each pod, and a file of their Services' names."""
 
 import os
-import re
 import shutil
 import subprocess
 from ipaddress import IPv4Network, ip_address
 from itertools import count
-from pathlib import Path
+
+from support.common.network_namespace import has_default_route
 
 RANGE = IPv4Network("100.64.0.0/10")
 """Shared address space (RFC 6598), which hosts do not normally use."""
-ROUTE_PROTOCOL = "251"
-"""An unassigned number that marks the routes of the tests."""
 TOOLS = ("ip", "nsenter", "mount")
 
 
@@ -23,12 +21,20 @@ def missing_network_prerequisites() -> str:
     return f"needs {', '.join(absent)}: apt-get install iproute2 util-linux" if absent else ""
 
 
-class PodNetwork:
-    """The bridge of one test run. The machine itself has the first address."""
+def require_isolation() -> None:
+    """Refuse to run pods beside a default route.
 
-    def __init__(self, caller: int) -> None:
-        """`caller` is the ID of the process that calls the pods, which outlives the bridge."""
-        remove_old()
+    A closed gRPC channel reconnects for as long as one of its calls is referenced, for example by a traceback. Once
+    the bridge is gone, those attempts would leave the machine.
+    """
+    if has_default_route():
+        raise RuntimeError("pods need an isolated network: run these tests without tests/e2e and tests/package")
+
+
+class PodNetwork:
+    """The bridge of one test run. The tests have the first address."""
+
+    def __init__(self) -> None:
         self.bridge = f"fb{os.getpid()}"
         self.network = free_network()
         self.gateway = str(self.network[1])
@@ -36,9 +42,6 @@ class PodNetwork:
         next(self.addresses)
         self.veth_numbers = count()
         batch(
-            # A closed gRPC channel reconnects for as long as one of its calls is referenced, for example by a
-            # traceback. This route stays after the bridge, so that such attempts cannot take the default route.
-            f"route replace unreachable {self.network} proto {ROUTE_PROTOCOL} metric {caller}",
             f"link add {self.bridge} type bridge",
             f"addr add {self.gateway}/{self.network.prefixlen} dev {self.bridge}",
             f"link set {self.bridge} up",
@@ -73,16 +76,3 @@ def free_network() -> IPv4Network:
     networks = list(RANGE.subnets(new_prefix=20))
     first = os.getpid() % len(networks)
     return next(net for net in networks[first:] + networks[:first] if f" {net[1]}/" not in used)
-
-
-def remove_old() -> None:
-    """Remove the bridges of test runs that were killed, and the routes of those that have ended."""
-    links = subprocess.run(["ip", "-br", "link"], text=True, check=True, capture_output=True).stdout
-    for name, process in re.findall(r"^(fb(\d+))\s", links, re.MULTILINE):
-        if not Path(f"/proc/{process}").exists():
-            subprocess.run(["ip", "link", "del", name], check=False, capture_output=True)
-    command = ["ip", "-4", "route", "show", "table", "all", "proto", ROUTE_PROTOCOL]
-    routes = subprocess.run(command, text=True, check=True, capture_output=True).stdout
-    for route, process in re.findall(r"^(unreachable \S+ metric (\d+))", routes, re.MULTILINE):
-        if not Path(f"/proc/{process}").exists():
-            subprocess.run(["ip", "route", "del", *route.split()], check=False, capture_output=True)
