@@ -20,8 +20,8 @@ IMAGE_PREFIX := $(shell tr '[:upper:]' '[:lower:]' <<< '$(REGISTRY)')
 IMAGE ?= $(IMAGE_PREFIX)/forebay:$(VERSION)
 SPARK_IMAGE ?= $(IMAGE_PREFIX)/forebay-spark:$(VERSION)
 # The commits from which tests/e2e upgrades.
-LAST_RELEASE := 69ca4d82
-OLDER_RELEASES := 84a5cdb f5426c90 8fb472d3 913130e8 fe767f64 7d82d7c8 22df7d3c
+LAST_RELEASE := 0aecfc50
+OLDER_RELEASES := 84a5cdb f5426c90 8fb472d3 913130e8 fe767f64 7d82d7c8 22df7d3c 69ca4d82
 DIST ?= build/dist
 HELM ?= helm
 # Builds the image: docker, podman or buildah, whichever is installed.

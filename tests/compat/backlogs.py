@@ -17,6 +17,7 @@ from support.outfeed.server import OutfeedServer
 from support.router.server import RouterProcess
 
 BACKLOG_RELEASES = releases_since("7d82d7c8")
+USERS = "forebay:{spill}:users"
 COUNT = 1200
 ARTICLES = list(synthetic(COUNT, 400))
 """They wait for the peer `absent`."""

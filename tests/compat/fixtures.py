@@ -14,7 +14,17 @@ from support.common.environment import DATA
 
 RELEASES = {
     commit: DATA / "released" / commit
-    for commit in ("84a5cdb", "f5426c90", "8fb472d3", "913130e8", "fe767f64", "7d82d7c8", "22df7d3c", "69ca4d82")
+    for commit in (
+        "84a5cdb",
+        "f5426c90",
+        "8fb472d3",
+        "913130e8",
+        "fe767f64",
+        "7d82d7c8",
+        "22df7d3c",
+        "69ca4d82",
+        "0aecfc50",
+    )
 }
 """The directory of each release's fixtures, oldest first."""
 

@@ -17,7 +17,7 @@ from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.outfeed.server import OutfeedServer
 from support.peers.recording_peer import RecordingPeer
-from support.peers.valkey import run_valkey
+from support.peers.valkey import Valkey, run_valkey
 from support.router.server import RouterProcess
 from support.router.threads import Inbox
 
@@ -61,10 +61,15 @@ async def fill_announcer(announcer: AnnouncerServer) -> int:
     return spilled
 
 
-async def fill_router(router: RouterProcess) -> int:
+async def fill_router(router: RouterProcess, valkey: Valkey) -> int:
     """Return how many of the last broadcasts the slow thread has not received."""
+
+    async def is_listed() -> bool:
+        return any(user.startswith(b"router/") for user in await valkey.command("HKEYS", backlogs.USERS))
+
     inbox = Inbox(stalled=True)
     await router.start()
+    await eventually(is_listed)  # The rest can take less time than that.
     async with router.process("viewer") as viewer, router.process("camera") as camera:
         await join_viewers(viewer, inbox)
         sender = await camera.thread("camera")
@@ -111,7 +116,7 @@ async def record_backlogs(directory: Path, target: Path) -> None:
         await fill_outfeed(services.outfeed)
         waiting = {
             "jobs": await fill_announcer(services.announcer),
-            "broadcasts": await fill_router(services.router),
+            "broadcasts": await fill_router(services.router, valkey),
             "samples": await fill_conduit(services),
         }
         assert min(waiting.values()) > 1000, waiting

@@ -2,7 +2,14 @@
 
 import re
 
-COMMITS = {"0.4.0": "913130e8", "0.5.0": "fe767f64", "0.6.0": "7d82d7c8", "0.7.0": "22df7d3c", "0.8.0": "69ca4d82"}
+COMMITS = {
+    "0.4.0": "913130e8",
+    "0.5.0": "fe767f64",
+    "0.6.0": "7d82d7c8",
+    "0.7.0": "22df7d3c",
+    "0.8.0": "69ca4d82",
+    "0.9.0": "0aecfc50",
+}
 
 PUBLIC = {
     "clients": [
@@ -41,7 +48,8 @@ QUICK = {
     "0.5.0": ["client/test_outcomes.py", "client/test_requests.py", *_QUICK],
     "0.6.0": ["client/test_outcomes.py", "client/test_secret.py"],
     "0.7.0": ["client/test_call_limits.py"],
-    "0.8.0": ["client/test_key_order.py", "client/test_outcomes.py", "client/test_sync_worker.py", *_QUICK],
+    "0.8.0": ["client/test_sync.py", "client/test_topology.py"],
+    "0.9.0": ["client/test_key_order.py", "client/test_outcomes.py", "client/test_sync_worker.py", *_QUICK],
 }
 """The part of `PUBLIC` that CI runs. The last release needs `_QUICK`, since the others run only in the part `long`."""
 
@@ -76,9 +84,15 @@ CORRECTED = {
         ],
     },
     "0.8.0": {},
+    "0.9.0": {},
 }
 """Wrong results of each release, with the tests that expect them."""
 
+_READS_HISTORY = {
+    "It reads an older client from the git history, which the extracted release lacks.": [
+        "client/test_reverse_proxies.py::test_client_of_0_5_0_ignores_heartbeats_and_is_kept_open_by_them",
+    ],
+}
 INTERNAL = {
     "0.4.0": {
         "They construct the command's internal class `Replay`.": [
@@ -102,16 +116,9 @@ INTERNAL = {
             "client/test_reverse_proxies.py::test_client_of_the_last_release_ignores_heartbeats_and_is_kept_open_by_them",
         ],
     },
-    "0.7.0": {
-        "It reads an older client from the git history, which the extracted release lacks.": [
-            "client/test_reverse_proxies.py::test_client_of_0_5_0_ignores_heartbeats_and_is_kept_open_by_them",
-        ],
-    },
-    "0.8.0": {
-        "It reads an older client from the git history, which the extracted release lacks.": [
-            "client/test_reverse_proxies.py::test_client_of_0_5_0_ignores_heartbeats_and_is_kept_open_by_them",
-        ],
-    },
+    "0.7.0": _READS_HISTORY,
+    "0.8.0": _READS_HISTORY,
+    "0.9.0": _READS_HISTORY,
 }
 """Tests of something on which no program can depend, by reason."""
 

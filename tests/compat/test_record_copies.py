@@ -13,6 +13,7 @@ import sys
 
 import pytest
 
+from compat.released_code import older_release
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.restore import restore
 from forebay.feed_log.message_key import message_key
@@ -106,6 +107,7 @@ async def test_recorded_articles_are_delivered_and_remembered(outfeed, peer):
     assert len((await outfeed.offer(ARTICLES)).duplicates) == len(ARTICLES)
 
 
+@older_release
 @pytest.mark.slow
 async def test_release_0_8_refuses_a_crashed_volume_until_this_one_has_run(outfeed, peer, code_of, roll_back):
     extract(FIXTURE, volume_of(outfeed))
@@ -123,6 +125,7 @@ async def test_release_0_8_refuses_a_crashed_volume_until_this_one_has_run(outfe
     await assert_delivers_all(outfeed, peer)
 
 
+@older_release
 @pytest.mark.slow
 async def test_release_0_8_delivers_everything_after_a_clean_stop(outfeed, peer, roll_back):
     await outfeed.start()
@@ -133,6 +136,7 @@ async def test_release_0_8_delivers_everything_after_a_clean_stop(outfeed, peer,
     await assert_delivers_all(outfeed, peer)
 
 
+@older_release
 @pytest.mark.slow
 async def test_release_0_8_delivers_the_backup_of_a_running_outfeed(outfeed, peer, roll_back):
     await outfeed.start()

@@ -4,12 +4,11 @@ import time
 
 import pytest
 
+from compat.backlogs import USERS
 from compat.fixtures import by_tier, extract, releases_since
 from forebay.spill import Spill, SpillSettings
 from support.common.eventually import eventually
 from support.peers.valkey import new_valkey
-
-USERS = "forebay:{spill}:users"
 
 
 @pytest.mark.parametrize("release", by_tier(releases_since("22df7d3c")))

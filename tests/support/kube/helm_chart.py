@@ -26,7 +26,7 @@ MONITORING = "monitoring.coreos.com/v1/ServiceMonitor"
 FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE = "84a5cdb", "f5426c90", "8fb472d3", "913130e8"
 """The commits of versions 0.1.0 to 0.4.0; tests/cluster/released-images.sh appends them to the tags of their images."""
 SIXTH_RELEASE = "7d82d7c8"
-LAST_RELEASE = "69ca4d82"
+LAST_RELEASE = "0aecfc50"
 
 Values = Mapping[str, Any]
 Body = dict[str, Any]
