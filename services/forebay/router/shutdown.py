@@ -25,7 +25,8 @@ async def finish_work(node: RouterNode, grace: float) -> None:
     def step_seconds() -> float:
         return min(STEP_SECONDS, (deadline - loop.time()) / 2)
 
-    await hand_over(node.gateway.finish(), WORK_SHARE * grace)
+    work_seconds = WORK_SHARE * grace
+    await hand_over(node.gateway.finish(work_seconds), work_seconds)
     await hand_over(node.gateway.give_up(), step_seconds())
 
     attached = [each for each in node.processes if each.monitored]

@@ -158,9 +158,13 @@ class ThreadQueue(Generic[I, M]):
                     removed.append(message)
         return removed
 
+    def messages(self) -> list[M]:
+        """Return all messages, in delivery order."""
+        return [*self._urgent, *self._regular]
+
     def clear(self) -> list[M]:
         """Remove and return all messages, in delivery order."""
-        left = [*self._urgent, *self._regular]
+        left = self.messages()
         self._urgent.clear()
         self._regular.clear()
         return left

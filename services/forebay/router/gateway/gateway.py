@@ -17,6 +17,7 @@ from forebay.protocols.router.skal import DROP_NO_NETWORK
 from forebay.protocols.router.thread_queue import QueueLimits
 from forebay.router.gateway.embedded import EmbeddedProcess
 from forebay.router.gateway.errors import checking
+from forebay.router.gateway.move import Stop
 from forebay.router.gateway.sending import check_request, check_send, request_reply, send
 from forebay.router.gateway.subscriber import Subscriber, check_subscription
 from forebay.router.links.neighbors import NeighborTable
@@ -122,7 +123,7 @@ class Gateway:
         settings = self._switch.settings
         check_subscription(start, settings.max_groups)
         process = EmbeddedProcess("rpc-subscriber", self._processes, principals, self._switch.clock)
-        subscriber = Subscriber(start, process.outgoing, process.transport.has_backlog)
+        subscriber = Subscriber(start, process.outgoing, process.transport.has_backlog, self._switch.clock)
         self._subscribers.add(subscriber)
         try:
             await process.__aenter__()
@@ -138,8 +139,9 @@ class Gateway:
             try:
                 await subscriber.run(thread, requests, write)
             finally:
-                if subscriber.is_moving:
+                if subscriber.move:
                     await self._send_away(subscriber, thread, process, start)
+                    self._switch.receipts(subscriber.move.gaps())
                 else:
                     subscriber.close(thread)
         finally:
@@ -183,11 +185,12 @@ class Gateway:
             if not caller.senders:
                 self._retire(self._callers.pop(principals).process)
 
-    async def finish(self) -> None:
-        """Wait until the subscribers have acknowledged their deliveries, and all calls have their answers."""
+    async def finish(self, seconds: float) -> None:
+        """Wait until all deliveries are acknowledged and all calls answered. The caller gives up after `seconds`."""
         senders = {thread.address for caller in self._callers.values() for thread in caller.process.threads.values()}
+        stop = Stop(self._switch.clock.monotonic() + seconds, senders)
         for subscriber in self._subscribers:
-            subscriber.finish(senders)
+            subscriber.finish(stop)
         await until(lambda: not (self._subscribers or self._retiring))
         await until(lambda: not (self._has_calls() and self._neighbors.has_peer))
         # Without a peer, the subscribers cannot return before this router has stopped.

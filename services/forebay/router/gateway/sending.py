@@ -6,7 +6,8 @@ from functools import partial
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import check_address, qualified, split
 from forebay.protocols.router.endpoint.errors import DroppedError, NoReplyError, OutcomeUnknownError, delivery_error
-from forebay.protocols.router.endpoint.thread import Thread, TrackedSend
+from forebay.protocols.router.endpoint.sender import TrackedSend
+from forebay.protocols.router.endpoint.thread import Thread
 from forebay.protocols.router.errors import MessageTooLargeError
 from forebay.protocols.router.events import Failure, undelivered
 from forebay.protocols.router.flags import MULTICAST, URGENT

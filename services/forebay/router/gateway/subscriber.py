@@ -1,16 +1,10 @@
 """Runs one `Subscribe` stream: passes a thread's messages to the caller, and applies its acknowledgements.
 
-When the router stops, the stream lasts until its deliveries are acknowledged. Of the other messages:
-
-- Load-balanced ones return to their senders, which choose another member or wait for one.
-- Those to the subscriber's own name stay with their senders, which retransmit them when it has subscribed again.
-- Broadcasts are counted as missed.
-- Any that could not be sent again safely, such as the rest of a partly delivered parcel, are still delivered.
+`move` says what becomes of them when the router stops.
 """
 
 import asyncio
-import math
-from collections.abc import AsyncIterator, Awaitable, Callable, Container, Iterable
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from contextlib import suppress
 
 from forebay.pb.router.v1 import router_pb2 as pb
@@ -18,13 +12,17 @@ from forebay.protocols.router.address import check_name
 from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 from forebay.protocols.router.endpoint.settings import DEFAULT_PREFETCH
 from forebay.protocols.router.endpoint.thread import Thread
+from forebay.protocols.router.endpoint.thread_state import DRAINING, RUNNING, STOPPED
 from forebay.protocols.router.events import Failure
-from forebay.protocols.router.flags import MULTICAST, REQUEST, SENT_ONCE
+from forebay.protocols.router.flags import REQUEST
 from forebay.protocols.router.message import ENVELOPE_BYTES, Header, Message, content_of, read_fields
-from forebay.protocols.router.skal import DROP_DISCONNECTED, DROP_SHUTDOWN, DROP_TOO_LARGE, OUTCOME_UNKNOWN
+from forebay.protocols.router.skal import DROP_SHUTDOWN, DROP_TOO_LARGE, OUTCOME_UNKNOWN
 from forebay.router.gateway.deliveries import build_response
 from forebay.router.gateway.errors import checking
+from forebay.router.gateway.move import Move, Stop
 from forebay.router.gateway.sending import check_message
+from forebay.router.gateway.unacknowledged import UnacknowledgedDeliveries
+from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnavailableError, invalid_field
 from forebay.runtime.grpc.response_size import BATCH_BYTES, receive_limit, split
 
@@ -35,6 +33,8 @@ DRAIN_POLL_SECONDS = 0.05
 """Interval at which a draining subscriber is checked. Requests also leave its queue by expiring."""
 _ENDED = Failure(DROP_SHUTDOWN, "the subscriber disconnected before it got this message")
 _UNACKNOWLEDGED = Failure(OUTCOME_UNKNOWN, "the router stopped before the subscriber acknowledged this message")
+
+Write = Callable[[pb.SubscribeResponse], Awaitable[None]]
 
 
 def check_subscription(start: pb.Subscription, max_groups: int) -> None:
@@ -51,17 +51,17 @@ def check_subscription(start: pb.Subscription, max_groups: int) -> None:
 class Subscriber:
     """The handler of a thread with manual acknowledgement, whose messages the caller handles."""
 
-    def __init__(self, start: pb.Subscription, outgoing: RequestBuffer, has_backlog: Callable[[], bool]) -> None:
+    def __init__(
+        self, start: pb.Subscription, outgoing: RequestBuffer, has_backlog: Callable[[], bool], clock: Clock
+    ) -> None:
         """`has_backlog` tells whether the router still has messages for the subscriber."""
         self._has_backlog = has_backlog
         self._prefetch = start.prefetch or DEFAULT_PREFETCH
         self._max_bytes = receive_limit(start.max_response_bytes) - ENVELOPE_BYTES
         self._groups = tuple(start.groups)
         self._outgoing = outgoing
-        self._last_id = 0
-        self._unacknowledged: dict[int, tuple[Message, int]] = {}
-        """Messages and their sizes, by delivery ID."""
-        self._unacknowledged_bytes = 0
+        self._clock = clock
+        self._deliveries = UnacknowledgedDeliveries()
         self._unwritten: list[tuple[Header, bytes]] = []
         """The headers and contents of the latest deliveries."""
         self._unwritten_bytes = 0
@@ -69,16 +69,14 @@ class Subscriber:
         self._capacity = asyncio.Event()
         self._ended = False
         self._is_named = bool(start.name)
-        self._stopping_senders: Container[str] | None = None
-        """Set once the router is stopping."""
-        self._left_from: dict[tuple[str, int], int] = {}
-        """By sender and incarnation: the number from which messages are left for the next subscription."""
-        self.is_moving = False
-        """Whether the stream ends because the router stops, so that the caller will subscribe again."""
+        self._announces_stop = start.announce_stop
+        self._stop: Stop | None = None
+        self.move: Move | None = None
+        """Set if the stream ends because the router stops, so that the caller will subscribe again."""
 
     async def handle(self, thread: Thread, message: Message) -> None:
         """Queue a delivery, and hold back the next message until the caller has capacity for it."""
-        if self.is_moving and self._skips(thread, message):
+        if self.move and self.move.skips(message):
             return
         content = content_of(message).SerializeToString()
         size = len(content)
@@ -87,57 +85,35 @@ class Subscriber:
             if not thread.settlements.settle(message, Failure(DROP_TOO_LARGE, extra)):
                 self._outgoing.count(DROP_TOO_LARGE, 1)
             return
-        self._last_id += 1
-        self._unacknowledged[self._last_id] = message, size
-        self._unacknowledged_bytes += size
+        self._deliveries.add(message, size, self._clock.monotonic())
         self._unwritten_bytes += size
         self._unwritten.append((message.head, content))
         self._wakeup.set()
-        while self._full() and not thread.ending:
+        while self._full() and thread.state < STOPPED:
             self._capacity.clear()
             await self._capacity.wait()
 
     def _unwritten_ids(self) -> range:
-        end = self._last_id + 1
+        end = self._deliveries.last_id + 1
         return range(end - len(self._unwritten), end)
 
     def _full(self) -> bool:
         return (
-            len(self._unacknowledged) >= self._prefetch
-            or self._unacknowledged_bytes >= MAX_UNACKNOWLEDGED_BYTES
+            len(self._deliveries.by_id) >= self._prefetch
+            or self._deliveries.nbytes >= MAX_UNACKNOWLEDGED_BYTES
             or self._unwritten_bytes >= BATCH_BYTES
+            or (self.move is not None and self.move.is_full())
         )
 
-    def finish(self, stopping_senders: Container[str]) -> None:
-        """End the stream once its deliveries are acknowledged. `stopping_senders` cannot retransmit after that."""
-        self._stopping_senders = stopping_senders
+    def finish(self, stop: Stop) -> None:
+        """End the stream once its deliveries are acknowledged."""
+        self._stop = stop
         self._wakeup.set()
 
-    def _start_moving(self, thread: Thread) -> None:
-        self.is_moving = thread.draining = True
-        thread.expects_successor = self._is_named
-        thread.return_jobs()
-
-    def _skips(self, thread: Thread, message: Message) -> bool:
-        """Dispose of a message that need not delay the move, and return whether it was one."""
-        head = message.head
-        if head.flags & MULTICAST:
-            self._outgoing.count(DROP_DISCONNECTED, 1)
-            return True
-        if not self._is_named or head.flags & SENT_ONCE or head.sender in (self._stopping_senders or ()):
-            return False
-        stream = head.sender, head.incarnation
-        if message.sequence < self._left_from.get(stream, math.inf):
-            if not thread.settlements.begins_direct_parcel(message):
-                return False
-            self._left_from[stream] = message.sequence
-        thread.settlements.leave_with_sender(message)
-        return True
-
     def _is_busy(self, thread: Thread) -> bool:
-        if thread.load or self._unacknowledged:
+        if thread.load or self._deliveries.by_id:
             return True
-        return not thread.is_flushed() if self.is_moving else self._has_backlog()
+        return not thread.is_flushed() if self.move else self._has_backlog()
 
     def end(self) -> None:
         """End the stream at once, because the router cannot wait any longer."""
@@ -148,7 +124,7 @@ class Subscriber:
         self,
         thread: Thread,
         requests: AsyncIterator[pb.SubscribeRequest],
-        write: Callable[[pb.SubscribeResponse], Awaitable[None]],
+        write: Write,
     ) -> None:
         """Serve the stream until the caller closes or has drained it. Call `close` next. Raises `ServiceError`."""
         reading = asyncio.ensure_future(self._read(thread, requests))
@@ -156,23 +132,22 @@ class Subscriber:
         thread.ended.add_done_callback(lambda _: self._wakeup.set())
         try:
             await write(pb.SubscribeResponse(address=thread.address))
-            while not (self._ended or reading.done() or thread.ending):
+            while not (self._ended or reading.done() or thread.state >= STOPPED):
                 self._wakeup.clear()
-                if self._stopping_senders is not None and not thread.draining:
-                    self._start_moving(thread)
-                if self._unwritten:
-                    response = build_response(self._unwritten_ids().start, self._unwritten)
-                    self._unwritten, self._unwritten_bytes = [], 0
+                if self._stop and thread.state is RUNNING:
+                    await self._start_moving(thread, self._stop, write)
+                if self.move:
+                    self.move.update()
                     self._capacity.set()
-                    for part in split(response):
-                        await write(part)
-                elif not thread.draining:
+                if self._unwritten:
+                    await self._write_deliveries(write)
+                elif thread.state is RUNNING:
                     await self._wakeup.wait()
                 elif self._is_busy(thread):
                     with suppress(TimeoutError):
                         async with asyncio.timeout(DRAIN_POLL_SECONDS):
                             await self._wakeup.wait()
-                elif self.is_moving:
+                elif self.move and not self.move.is_drained:
                     self._ended = True
                 else:
                     return
@@ -187,17 +162,29 @@ class Subscriber:
         finally:
             reading.cancel()
 
+    async def _start_moving(self, thread: Thread, stop: Stop, write: Write) -> None:
+        self.move = Move(thread, stop, self._deliveries, self._outgoing, self._clock, is_named=self._is_named)
+        if self._announces_stop:
+            await write(pb.SubscribeResponse(stopping=True))
+
+    async def _write_deliveries(self, write: Write) -> None:
+        response = build_response(self._unwritten_ids().start, self._unwritten)
+        self._unwritten, self._unwritten_bytes = [], 0
+        self._capacity.set()
+        for part in split(response):
+            await write(part)
+
     def close(self, thread: Thread) -> None:
         """Stop the thread, and report the messages that the caller has not acknowledged."""
         thread.stop()
         self._capacity.set()
         for delivery_id in self._unwritten_ids():
-            if unacknowledged := self._unacknowledged.get(delivery_id):
+            if unacknowledged := self._deliveries.by_id.get(delivery_id):
                 thread.settlements.settle(unacknowledged[0], _ENDED)
-        if not self.is_moving:
+        if not self.move:
             return  # The thread's end reports the rest.
         for message in thread.queue.clear():
-            if not self._skips(thread, message):
+            if not self.move.skips(message):
                 thread.settlements.settle(message, _ENDED)
         for message in list(thread.settlements.open):
             thread.settlements.settle(message, _UNACKNOWLEDGED)
@@ -212,18 +199,23 @@ class Subscriber:
             self._capacity.set()
 
     def _start_draining(self, thread: Thread) -> None:
-        thread.draining = True
-        for group in self._groups:
-            # Only at the router, so that the thread still accepts the broadcasts that are held for it.
-            self._outgoing.membership(thread.name, group, leave=True)
+        if self.move:
+            # The groups remain, so that their jobs wait for the next subscription.
+            self.move.is_drained = True
+        else:
+            thread.advance(DRAINING)
+            for group in self._groups:
+                # Only at the router, so that the thread still accepts the broadcasts that are held for it.
+                self._outgoing.membership(thread.name, group, leave=True)
         self._wakeup.set()
 
     async def _acknowledge(self, thread: Thread, acks: Iterable[pb.Ack]) -> None:
+        now = self._clock.monotonic()
         for index, ack in enumerate(acks):
-            if (delivery := self._unacknowledged.pop(ack.id, None)) is None:
+            if (message := self._deliveries.acknowledge(ack.id, now)) is None:
                 raise invalid_field(f"acks[{index}].id", f"is {ack.id}: acknowledge each delivery of this stream once")
-            message, size = delivery
-            self._unacknowledged_bytes -= size
+            if self.move:
+                self.move.note_acknowledgement(ack.id)
             if ack.rejection:
                 thread.reject(message, ack.rejection)
                 continue

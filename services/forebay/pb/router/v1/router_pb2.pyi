@@ -202,16 +202,18 @@ class SubscribeRequest(_message.Message):
     def __init__(self, start: _Optional[_Union[Subscription, _Mapping]] = ..., acks: _Optional[_Iterable[_Union[Ack, _Mapping]]] = ..., drain: _Optional[bool] = ...) -> None: ...
 
 class Subscription(_message.Message):
-    __slots__ = ("name", "groups", "prefetch", "max_response_bytes")
+    __slots__ = ("name", "groups", "prefetch", "max_response_bytes", "announce_stop")
     NAME_FIELD_NUMBER: _ClassVar[int]
     GROUPS_FIELD_NUMBER: _ClassVar[int]
     PREFETCH_FIELD_NUMBER: _ClassVar[int]
     MAX_RESPONSE_BYTES_FIELD_NUMBER: _ClassVar[int]
+    ANNOUNCE_STOP_FIELD_NUMBER: _ClassVar[int]
     name: str
     groups: _containers.RepeatedScalarFieldContainer[str]
     prefetch: int
     max_response_bytes: int
-    def __init__(self, name: _Optional[str] = ..., groups: _Optional[_Iterable[str]] = ..., prefetch: _Optional[int] = ..., max_response_bytes: _Optional[int] = ...) -> None: ...
+    announce_stop: bool
+    def __init__(self, name: _Optional[str] = ..., groups: _Optional[_Iterable[str]] = ..., prefetch: _Optional[int] = ..., max_response_bytes: _Optional[int] = ..., announce_stop: _Optional[bool] = ...) -> None: ...
 
 class Ack(_message.Message):
     __slots__ = ("id", "reply", "rejection")
@@ -224,12 +226,14 @@ class Ack(_message.Message):
     def __init__(self, id: _Optional[int] = ..., reply: _Optional[_Union[Message, _Mapping]] = ..., rejection: _Optional[str] = ...) -> None: ...
 
 class SubscribeResponse(_message.Message):
-    __slots__ = ("address", "deliveries")
+    __slots__ = ("address", "deliveries", "stopping")
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     DELIVERIES_FIELD_NUMBER: _ClassVar[int]
+    STOPPING_FIELD_NUMBER: _ClassVar[int]
     address: str
     deliveries: _containers.RepeatedCompositeFieldContainer[Delivery]
-    def __init__(self, address: _Optional[str] = ..., deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ...) -> None: ...
+    stopping: bool
+    def __init__(self, address: _Optional[str] = ..., deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., stopping: _Optional[bool] = ...) -> None: ...
 
 class Delivery(_message.Message):
     __slots__ = ("id", "sender", "recipient", "message", "wants_reply")

@@ -2,8 +2,8 @@
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.flow_gate import ROUTER
+from forebay.protocols.router.endpoint.mailbox import Mailbox
 from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
-from forebay.protocols.router.endpoint.thread import Thread
 
 
 class BroadcastFlow:
@@ -12,10 +12,10 @@ class BroadcastFlow:
     def __init__(self, outgoing: RequestBuffer) -> None:
         self.router_holds = False
         """Whether the router honors such requests."""
-        self.with_backlog: set[Thread] = set()
+        self.with_backlog: set[Mailbox] = set()
         """The threads for which broadcasts may be waiting at the router or in its Spill."""
         self._outgoing = outgoing
-        self._held: set[Thread] = set()
+        self._held: set[Mailbox] = set()
 
     def restart(self, *, router_holds: bool) -> None:
         """Begin a new attachment, and repeat the requests that still apply."""
@@ -26,7 +26,7 @@ class BroadcastFlow:
         for thread in self._held:
             self._outgoing.hold_broadcasts(thread.name, hold=True)
 
-    def received_held(self, parcel: pb.Parcel, thread: Thread) -> None:
+    def received_held(self, parcel: pb.Parcel, thread: Mailbox) -> None:
         """Confirm a parcel from a thread's backlog, or note that the backlog has ended."""
         if parcel.held_ticket:
             self._outgoing.confirm_held(thread.name, parcel.held_ticket)
@@ -35,12 +35,12 @@ class BroadcastFlow:
         elif thread not in self._held:
             self.with_backlog.discard(thread)
 
-    def forget(self, thread: Thread) -> None:
+    def forget(self, thread: Mailbox) -> None:
         """Discard the state of a thread that has ended."""
         self._held.discard(thread)
         self.with_backlog.discard(thread)
 
-    def received(self, thread: Thread) -> None:
+    def received(self, thread: Mailbox) -> None:
         """Have further broadcasts held if a thread now has enough."""
         if self.router_holds and thread not in self._held and thread.queue.broadcast_fill >= 1:
             self._held.add(thread)
@@ -48,7 +48,7 @@ class BroadcastFlow:
             self._outgoing.hold_broadcasts(thread.name, hold=True)
             thread.gate.waiters[ROUTER] = None
 
-    def release(self, thread: Thread) -> None:
+    def release(self, thread: Mailbox) -> None:
         """Ask for a thread's broadcasts again if it has caught up, or else go on waiting."""
         if thread.queue.broadcast_fill > 1 / 2:
             thread.gate.waiters[ROUTER] = None

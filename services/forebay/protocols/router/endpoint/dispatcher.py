@@ -10,7 +10,9 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import split
 from forebay.protocols.router.endpoint.broadcast_flow import BroadcastFlow
 from forebay.protocols.router.endpoint.broadcast_gaps import BroadcastGaps
+from forebay.protocols.router.endpoint.outcome_reporter import OutcomeReporter
 from forebay.protocols.router.endpoint.thread import Thread
+from forebay.protocols.router.endpoint.thread_state import RUNNING, Arrival, arrival_of
 from forebay.protocols.router.endpoint.wait_probes import ProbeHost, WaitProbes
 from forebay.protocols.router.events import Crashed, Failure
 from forebay.protocols.router.flags import CONFIRM, MAY_DECLINE, MULTICAST, REPLY, REQUEST, RETRANSMITTED, URGENT
@@ -105,7 +107,7 @@ class InboundDispatcher:
         if thread is None:
             self._refuse(parcel, pb.OUTCOME_NO_RECIPIENT, DROP_NO_RECIPIENT, f"in process {process.name}")
             return
-        if (thread.ending or thread.draining) and not thread.accepts_late(parcel):
+        if thread.state is not RUNNING and not thread.accepts(arrival_of(parcel)):
             self._refuse(parcel, pb.OUTCOME_SHUTDOWN, DROP_SHUTDOWN, f"in process {process.name}")
             return
         if parcel.group and not process.filters.is_member(parcel.group, thread.name):
@@ -229,7 +231,9 @@ class InboundDispatcher:
         urgent = parcel.flags & URGENT != 0
         for name, share in shares.items():
             thread = process.threads[name]
-            if thread.ending or (held_for and name != held_for):
+            if held_for and name != held_for:
+                continue
+            if thread.state is not RUNNING and not thread.accepts(Arrival.BROADCAST):
                 continue
             if refused := thread.queue.offer(share, nbytes, urgent=urgent, router_holds=self.broadcasts.router_holds):
                 self._overflow(thread, parcel.recipient, refused)
@@ -237,8 +241,9 @@ class InboundDispatcher:
             thread.gate.wake()
 
     def _answer_as_member(self, probe: pb.Parcel, thread: Thread) -> None:
-        if not (thread.ending or thread.draining):
-            receipt, member = receipt_for(probe, pb.OUTCOME_MEMBER), thread.settlements.member
+        member = thread.settlements.member
+        if thread.accepts(Arrival.JOB) and probe.probe_name not in member.returned_names:
+            receipt = receipt_for(probe, pb.OUTCOME_MEMBER)
             receipt.recipient, receipt.load = thread.address, thread.load
             receipt.prefetch, receipt.concurrent = min(member.prefetch, MAX_RECEIPT_COUNT), member.concurrent
             self._process.outgoing.receipt(receipt)
@@ -300,7 +305,7 @@ class InboundDispatcher:
         if receipt.outcome == pb.OUTCOME_NO_RECIPIENT and (sender := self._process.local(receipt.sender)):
             sender.recipient_ended(receipt)
 
-    def _resolve(self, receipt: pb.Receipt, outbox: Outbox, thread: Thread) -> None:
+    def _resolve(self, receipt: pb.Receipt, outbox: Outbox, thread: OutcomeReporter) -> None:
         first, outcome = receipt.first, receipt.outcome
         end = first + receipt.count
         if outcome != pb.OUTCOME_RECEIVED:

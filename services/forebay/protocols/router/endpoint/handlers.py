@@ -11,6 +11,7 @@ from inspect import isawaitable
 from typing import Any, TypeAlias, TypeVar
 
 from forebay.protocols.router.endpoint.thread import Thread
+from forebay.protocols.router.endpoint.thread_state import FINISHING, STOPPED
 from forebay.protocols.router.endpoint.turn import CURRENT_TURN
 from forebay.protocols.router.errors import NotARequestError
 from forebay.protocols.router.events import Event
@@ -249,7 +250,7 @@ class _UnawaitedReplies:
 async def run(thread: Thread, handler: Handler | None, on_event: OnEvent | None) -> None:
     """Handle events and messages until the thread stops. Without a handler, messages stay in the queue."""
     unawaited = _UnawaitedReplies(thread)
-    while not thread.stopped:
+    while thread.state < STOPPED:
         if thread.queue.internal:
             await _handle_events(thread, on_event)
         if handler is not None and not thread.gate.held and len(thread.queue):
@@ -258,18 +259,24 @@ async def run(thread: Thread, handler: Handler | None, on_event: OnEvent | None)
             thread.end_turn()
             if len(thread.queue):
                 await asyncio.sleep(0)
-        elif not thread.stopped and not thread.queue.internal:
+        elif thread.state < STOPPED and not thread.queue.internal:
             await thread.gate.sleep()
 
 
 async def _handle_events(thread: Thread, on_event: OnEvent | None) -> None:
-    while not thread.stopped and (event := thread.queue.take_internal()) is not None:
+    while thread.state < STOPPED and (event := thread.queue.take_internal()) is not None:
         if on_event is not None:
+            waiting = len(thread.queue.internal)
             thread.begin_turn()
             result = on_event(thread, event)
             if isawaitable(result):
                 await result
             thread.end_turn()
+            # A local thread refuses a message at once, so an `on_event` that sends it again causes its own next call.
+            if len(thread.queue.internal) > waiting:
+                if thread.state is FINISHING:
+                    thread.keep_refusals(waiting)
+                await asyncio.sleep(0)
 
 
 async def handle_last_events(thread: Thread, on_event: OnEvent) -> None:
@@ -292,7 +299,7 @@ async def _take_turn(thread: Thread, handler: Handler, unawaited: _UnawaitedRepl
     queue, gate, monotonic = thread.queue, thread.gate, time.monotonic
     end = monotonic() + TURN_SECONDS
     unsettled = None if thread.settlements.manual else thread.settlements.open
-    while not (gate.held or thread.stopped or queue.internal):
+    while not (gate.held or thread.state is STOPPED or queue.internal):  # It ends only after this has returned.
         message = queue.take()
         if message is None:
             return
@@ -320,7 +327,7 @@ async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEve
     facade = BlockingThread(thread, loop)
     pool = ThreadPoolExecutor(1, thread_name_prefix=thread.name)
     try:
-        while not thread.stopped:
+        while thread.state < STOPPED:
             await _handle_events(thread, on_event)
             if not thread.gate.held and len(thread.queue):
                 thread.begin_turn()
@@ -328,7 +335,7 @@ async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEve
                 thread.end_turn()
                 if thread.gate.waiters and thread.queue.low:
                     thread.release()
-            elif not thread.stopped and not thread.queue.internal:
+            elif thread.state < STOPPED and not thread.queue.internal:
                 await thread.gate.sleep()
     finally:
         # A running handler may be blocked on the event loop, so waiting for it here could deadlock.
@@ -338,7 +345,7 @@ async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEve
 def _take_blocking_turn(thread: Thread, facade: BlockingThread, handler: BlockingHandler) -> None:
     CURRENT_TURN.set(thread.turn)  # The calls that this OS thread runs on the event loop inherit its context.
     queue, gate, end = thread.queue, thread.gate, time.monotonic() + TURN_SECONDS
-    while not (gate.held or thread.stopped or queue.internal):
+    while not (gate.held or thread.state >= STOPPED or queue.internal):
         message = queue.take()
         if message is None:
             return

@@ -21,9 +21,13 @@ from forebay.protocols.router.endpoint.handlers import (
     run,
     run_blocking,
 )
+from forebay.protocols.router.endpoint.mailbox import Mailbox
+from forebay.protocols.router.endpoint.outbox_registry import OutboxRegistry
+from forebay.protocols.router.endpoint.recipients import MAX_INCARNATIONS
 from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
+from forebay.protocols.router.endpoint.sender import Sender
 from forebay.protocols.router.endpoint.settings import ProcessSettings
-from forebay.protocols.router.endpoint.thread import MAX_INCARNATIONS, OutboxRegistry, Thread
+from forebay.protocols.router.endpoint.thread import Thread
 from forebay.protocols.router.endpoint.unheard_failures import UnheardFailures
 from forebay.protocols.router.events import Crashed, Failure, Undelivered
 from forebay.protocols.router.flags import REQUEST
@@ -290,7 +294,7 @@ class BaseProcess:
         while not self.outboxes.empty:
             await self.clock.sleep(RECEIPT_POLL_SECONDS)
 
-    async def flushed(self, thread: Thread) -> None:
+    async def flushed(self, thread: Sender) -> None:
         """Wait until every message sent by one thread has a receipt.
 
         Args:
@@ -349,7 +353,7 @@ class BaseProcess:
             thread.stop()
             self._refused.add(thread)
 
-    def send_xon(self, thread: Thread, sender: str) -> None:
+    def send_xon(self, thread: Mailbox, sender: str) -> None:
         """Notify a waiting sender that a thread has capacity again. Internal."""
         if sender == ROUTER:
             self.incoming.broadcasts.release(thread)
@@ -358,7 +362,7 @@ class BaseProcess:
         else:
             self.outgoing.signal(thread.address, sender, pb.SIGNAL_KIND_XON)
 
-    def request_xon(self, thread: Thread, blocker: str) -> None:
+    def request_xon(self, thread: Mailbox, blocker: str) -> None:
         """Ask a recipient that a thread is waiting for to send xon when it has capacity. Internal."""
         local = self.local(blocker)
         if local is None:
@@ -369,7 +373,7 @@ class BaseProcess:
         else:
             local.gate.waiters[thread.address] = None
 
-    def send_probes(self, thread: Thread) -> None:
+    def send_probes(self, thread: Mailbox) -> None:
         """Ask the threads that a paused thread is waiting for whether they are working. Internal."""
         self.incoming.wait_probes.start(thread)
 
@@ -497,7 +501,7 @@ class ThreadSupervisor:
         self._tasks[thread] = self._process.spawn(self._run(thread, handler, on_event, on_error))
 
     async def stop(self, grace: float) -> None:
-        """Let the threads work through their queues for `grace` seconds, and then stop them."""
+        """Let the threads work through their queues for `grace` seconds, and then stop them all at once."""
         began = self._process.clock.monotonic()
         for thread in self._tasks:
             thread.finish()
@@ -507,7 +511,7 @@ class ThreadSupervisor:
         await asyncio.gather(*(self._await_end(thread, task, began, grace) for thread, task in self._tasks.items()))
 
     def _are_idle(self) -> bool:
-        return not any(not thread.stopped and (thread.turn or len(thread.queue)) for thread in self._tasks)
+        return not any(thread.has_work() for thread in self._tasks)
 
     async def _await_end(self, thread: Thread, task: asyncio.Task[None], began: float, grace: float) -> None:
         """Cancel a stopped thread's handler once it has run for `grace` seconds of the shutdown."""

@@ -15,13 +15,15 @@ MAX_DECLINED = 4096
 class MemberLoad:
     """Decides whether a thread declines a message from a sender that took it for idle."""
 
-    __slots__ = ("_declined", "_monotonic", "_progressed", "_quick", "concurrent", "prefetch")
+    __slots__ = ("_declined", "_monotonic", "_progressed", "_quick", "concurrent", "prefetch", "returned_names")
 
     def __init__(self, prefetch: int, monotonic: Callable[[], float]) -> None:
         self.prefetch = prefetch
         """The number of unhandled messages that the thread wants at most."""
         self.concurrent = False
         """Whether it has asked for that many at once."""
+        self.returned_names: set[str] = set()
+        """The names of messages that it has returned and would return again, so that it answers no probe for them."""
         self._monotonic = monotonic
         self._progressed = 0.0
         self._quick = False

@@ -2,14 +2,14 @@
 
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.member_load import MemberLoad
 from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 from forebay.protocols.router.events import Failure
 from forebay.protocols.router.flags import CONFIRM
-from forebay.protocols.router.message import Marker, Message
+from forebay.protocols.router.message import Message
 
 if TYPE_CHECKING:
     from forebay.protocols.router.confirmations import Settle
@@ -100,20 +100,26 @@ class Settlements:
         for first, opened in self._streams.get((parcel.sender, parcel.incarnation), {}).items():
             opened.may_have_copy |= first <= parcel.first
 
-    def returnable(self) -> set[Marker]:
-        """Return the load-balanced messages that would go to another member if this one refused them."""
-        return {
-            Marker(*stream, sequence)
-            for stream, parcels in self._streams.items()
-            for opened in parcels.values()
-            if opened.balanced and not opened.may_have_copy
-            for sequence in opened.unsettled
-        }
+    def is_job(self, message: Message) -> bool:
+        """Return whether a message is load-balanced and unsettled."""
+        opened = self._parcel_of(message)
+        return opened is not None and opened.balanced
 
-    def begins_direct_parcel(self, message: Message) -> bool:
-        """Return whether a message is the first of a parcel that was sent to the thread's name."""
-        parcels = self._streams.get((message.sender, message.head.incarnation), {})
-        return message.sequence in parcels and not parcels[message.sequence].balanced
+    def is_returnable(self, message: Message) -> bool:
+        """Return whether a message is load-balanced, and would go to another member if this one refused it."""
+        opened = self._parcel_of(message)
+        return opened is not None and opened.balanced and not opened.may_have_copy
+
+    def direct_parcel_size(self, message: Message) -> int:
+        """Return the size of the parcel to the thread's name that a message begins, or 0 if it begins none."""
+        opened = self._streams.get((message.sender, message.head.incarnation), {}).get(message.sequence)
+        return 0 if opened is None or opened.balanced else opened.envelope.count
+
+    def _parcel_of(self, message: Message) -> _OpenParcel | None:
+        # An index of its own would cost something for every message.
+        settle = self.open.get(message)
+        is_remote = isinstance(settle, partial) and settle.func == self._settled
+        return cast("partial[None]", settle).args[0] if is_remote else None
 
     def leave_with_sender(self, message: Message) -> None:
         """Never answer a message whose receipt is withheld, so that the next thread of this name gets it."""

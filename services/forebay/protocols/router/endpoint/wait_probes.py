@@ -13,6 +13,7 @@ from typing import Protocol
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.flow_gate import Wait
+from forebay.protocols.router.endpoint.mailbox import Mailbox
 from forebay.protocols.router.endpoint.thread import Thread, ThreadHost
 from forebay.protocols.router.flow_control import DEFAULT_HANDLER_LIMIT
 from forebay.protocols.router.skal import ALARM_BLOCK_LIMIT, CONTROL_TTL
@@ -25,6 +26,9 @@ ALLOWED_WAIT = 0
 
 class ProbeHost(ThreadHost, Protocol):
     """The part of a process that its probes use."""
+
+    def local(self, address: str) -> Thread | None:
+        """Return the thread of this process that has the address, if any."""
 
     def send_signal(self, signal: pb.Signal) -> None:
         """Send a signal to a thread of this or another process."""
@@ -42,7 +46,7 @@ class WaitProbes:
         """Forget which probes were forwarded."""
         self._forwarded.clear()
 
-    def start(self, thread: Thread) -> None:
+    def start(self, thread: Mailbox) -> None:
         """Send a probe to every thread that a paused thread is waiting for."""
         for wait in thread.gate.waits.values():
             probe = pb.WaitProbe(origin=thread.address, round=thread.gate.round, wait=ALLOWED_WAIT)
@@ -94,7 +98,7 @@ class WaitProbes:
         elif probe.origin in hops:
             self._send(thread, probe.origin, probe, ttl, awaits_handler=hops[probe.origin])
 
-    def _send(self, thread: Thread, recipient: str, probe: pb.WaitProbe, ttl: int, *, awaits_handler: bool) -> None:
+    def _send(self, thread: Mailbox, recipient: str, probe: pb.WaitProbe, ttl: int, *, awaits_handler: bool) -> None:
         signal = pb.Signal(sender=thread.address, recipient=recipient, kind=pb.SIGNAL_KIND_PROBE, ttl=ttl, probe=probe)
         signal.probe.awaits_handler = awaits_handler
         is_awaited = awaits_handler and thread.turn and recipient in thread.turn.awaited_threads()
@@ -102,7 +106,7 @@ class WaitProbes:
         self._process.send_signal(signal)
 
 
-def _fill(thread: Thread) -> float:
+def _fill(thread: Mailbox) -> float:
     return max(thread.queue.fill, thread.gate.awaiting_fill)
 
 

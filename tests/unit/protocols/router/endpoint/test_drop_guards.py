@@ -7,7 +7,8 @@ import pytest
 
 from forebay.protocols.router.endpoint.balancer import DROP_NO_MEMBERS, OUTCOME_UNKNOWN, Balancer, Failure
 from forebay.protocols.router.endpoint.handlers import _take_blocking_turn, _take_turn
-from forebay.protocols.router.endpoint.thread import OutboxRegistry
+from forebay.protocols.router.endpoint.outbox_registry import OutboxRegistry
+from forebay.protocols.router.endpoint.thread_state import RUNNING
 
 
 @pytest.mark.parametrize(
@@ -40,7 +41,7 @@ def test_backlog_of_a_group_is_dropped_only_after_no_member_has_taken_it_in_time
 @pytest.mark.parametrize("is_blocking", [False, True])
 @pytest.mark.parametrize(("deadline", "is_handled"), [(0, True), (11, True), (10, False)])
 async def test_message_without_a_deadline_or_before_it_is_handled(is_blocking, deadline, is_handled):
-    thread = Mock(stopped=False, gate=Mock(held=False, waiters=()), settlements=Mock(open=(), manual=True))
+    thread = Mock(state=RUNNING, gate=Mock(held=False, waiters=()), settlements=Mock(open=(), manual=True))
     thread.queue = Mock(internal=(), take=Mock(side_effect=[Mock(head=Mock(deadline=deadline)), None]))
     thread.is_expired = lambda message: message.head.deadline <= 10
     handler = Mock() if is_blocking else AsyncMock()

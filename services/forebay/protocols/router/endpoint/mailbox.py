@@ -1,0 +1,376 @@
+"""`Mailbox`: the part of a thread that receives. It has the thread's state, queue and events."""
+
+import asyncio
+from collections.abc import Collection
+from functools import partial
+from typing import Protocol
+
+from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.protocols.router.address import MAX_NAME_LENGTH
+from forebay.protocols.router.confirmations import Settle
+from forebay.protocols.router.endpoint.flow_gate import FlowGate
+from forebay.protocols.router.endpoint.member_load import MemberLoad
+from forebay.protocols.router.endpoint.pending_requests import PendingRequests
+from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
+from forebay.protocols.router.endpoint.settings import ProcessSettings
+from forebay.protocols.router.endpoint.settlements import Settlements
+from forebay.protocols.router.endpoint.thread_state import (
+    ACCEPTED,
+    DRAINING,
+    ENDED,
+    FINISHING,
+    RUNNING,
+    STOPPED,
+    Arrival,
+    ThreadState,
+)
+from forebay.protocols.router.endpoint.turn import CURRENT_TURN, Turn
+from forebay.protocols.router.events import Crashed, Event, Failure, Undelivered, undelivered
+from forebay.protocols.router.flags import (
+    CONFIRM,
+    MULTICAST,
+    NOTIFY_DROP,
+    REPLY,
+    REQUEST,
+    URGENT,
+)
+from forebay.protocols.router.message import Message
+from forebay.protocols.router.skal import (
+    ALARM_BLOCK_LIMIT,
+    ALARM_RECIPIENT_STALLED,
+    DROP_EXPIRED,
+    DROP_REJECTED,
+    DROP_SHUTDOWN,
+    MAX_COMMENT_LENGTH,
+)
+from forebay.protocols.router.thread_queue import QueueLimits, ThreadQueue
+from forebay.runtime import Clock
+
+MAX_REASON_LENGTH = 200
+"""Characters to which the reason for a rejection is truncated."""
+_EXPIRED = Failure(DROP_EXPIRED, "the request's deadline passed before it was handled")
+_ENDING = Failure(DROP_SHUTDOWN, "the thread is ending")
+
+
+class MailboxHost(Protocol):
+    """The part of `Process` that a mailbox uses."""
+
+    domain: str
+    settings: ProcessSettings
+    clock: Clock
+    outgoing: RequestBuffer
+
+    def count_unknown(self, messages: int) -> None:
+        """Record messages whose outcome is unknown."""
+
+    def note_failure(self, event: Undelivered, *, is_heard: bool) -> None:
+        """Record the failure of a message that no caller awaits. `is_heard` is whether an `on_event` gets it."""
+
+    def local(self, address: str) -> "Mailbox | None":
+        """Return the thread of this process that has the address, if any."""
+
+    def send_xon(self, thread: "Mailbox", sender: str) -> None:
+        """Send xon to a waiting sender."""
+
+    def request_xon(self, thread: "Mailbox", blocker: str) -> None:
+        """Send ntf-xon to a recipient that the thread is waiting for."""
+
+    def send_probes(self, thread: "Mailbox") -> None:
+        """Ask the threads that a paused thread is waiting for whether they are working."""
+
+
+class Mailbox:
+    """Admits messages, queues them for the handler, and reports those that fail. `thread_state` has the rules."""
+
+    def __init__(
+        self, process: MailboxHost, name: str, incarnation: int, limits: QueueLimits, *, manual_ack: bool = False
+    ) -> None:
+        """`incarnation` is a multiple of `MAX_INCARNATIONS`."""
+        self.name = name
+        self.incarnation = incarnation
+        self.address = f"{name}@{process.domain}"
+        """`name@domain`."""
+        self.queue: ThreadQueue[Event, Message] = ThreadQueue(limits)
+        """Events and messages that have not been handled yet."""
+        self.gate = FlowGate(
+            process.settings.flow,
+            limits,
+            process.clock,
+            request_xon=partial(process.request_xon, self),
+            send_probes=partial(process.send_probes, self),
+            on_overdue=self._overdue,
+            on_stalled=self._report_stalled,
+        )
+        """Flow control state."""
+        member = MemberLoad(process.settings.prefetch, process.clock.monotonic)
+        self.settlements = Settlements(process.outgoing, member, manual=manual_ack)
+        """Messages whose senders wait until they are handled."""
+        self.state = RUNNING
+        """Change it only with `advance`. Internal."""
+        self.has_listener = False
+        """Whether queued events will reach an `on_event`. Internal."""
+        self.has_handler = False
+        """Whether the thread takes messages from its queue."""
+        self.discards_unawaited_replies = False
+        """Whether `reply` ignores a message that is not a request, instead of raising an error."""
+        self.turn: Turn | None = None
+        """Set while a handler runs."""
+        self.interrupted: Message | None = None
+        """The message whose handler raised an exception or was cancelled."""
+        self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        """Completes when the thread has ended, with the handler's exception if it raised one."""
+        self._process = process
+        self._upstream: frozenset[Mailbox] = frozenset()
+        """While it finishes its queue: itself, and the threads whose messages have led to it since."""
+        self._requests = PendingRequests()
+        self._taken_earlier: frozenset[Message] = frozenset()
+        """The unsettled messages that the handler had already taken when the thread began to finish."""
+        self._last_events: list[Event] = []
+        """Events that are kept until the thread has stopped."""
+
+    def __repr__(self) -> str:
+        return f"<Thread {self.address}>"
+
+    @property
+    def load(self) -> int:
+        """Number of messages that the thread has yet to handle, as it reports to load-balancing senders."""
+        return max(len(self.queue), len(self.settlements.open))
+
+    # State.
+
+    @property
+    def ending(self) -> bool:
+        """Whether the thread has stopped accepting messages."""
+        return self.state >= FINISHING
+
+    @ending.setter
+    def ending(self, is_ending: bool) -> None:
+        self.advance(STOPPED if is_ending else RUNNING)
+
+    @property
+    def draining(self) -> bool:
+        """Whether the thread refuses new messages from other processes, but still handles those that it has."""
+        return DRAINING <= self.state < FINISHING
+
+    @draining.setter
+    def draining(self, is_draining: bool) -> None:
+        self.advance(DRAINING if is_draining else RUNNING)
+
+    def advance(self, state: ThreadState) -> None:
+        """Enter a state, unless the thread is already beyond it. Internal."""
+        self.state = max(self.state, state)
+        self.gate.wake()
+
+    def accepts(self, arrival: Arrival, sender: "Mailbox | None" = None) -> bool:
+        """Decide whether the thread takes a message. A local one has a `sender`. Internal."""
+        if arrival not in ACCEPTED[self.state]:
+            return False
+        if self.state is not FINISHING or arrival is Arrival.REPLY:
+            return True
+        # A pipeline finishes, but a cycle never would.
+        if not self.has_handler or (sender and self in sender._upstream):
+            return False
+        if sender:
+            self._upstream |= sender._upstream
+        return True
+
+    def finish(self) -> None:
+        """Stop the intake from other processes, and go on with the messages that depend on this thread. Internal."""
+        self.advance(FINISHING)
+        self._upstream = frozenset([self])
+        for message in self.queue.remove(self._stays_with_sender):
+            self.settlements.settle(message, _ENDING)
+        self._taken_earlier = frozenset(self.settlements.open).difference(self.queue.messages())
+        if not self.has_handler:
+            self.release()
+
+    def _stays_with_sender(self, message: Message) -> bool:
+        """Return whether a finishing thread returns a queued message, for which its sender has no receipt yet."""
+        settlements = self.settlements
+        if not self.has_handler:
+            return message in settlements.open
+        if settlements.is_job(message):
+            return settlements.is_returnable(message)
+        # A local sender may have confirmed the message that led to this one.
+        return settlements.manual and message in settlements.open and self._process.local(message.sender) is None
+
+    def has_work(self) -> bool:
+        """Return whether a finishing thread still has messages to handle or to acknowledge. Internal."""
+        if not self.has_handler or self.state >= STOPPED:
+            return False
+        return bool(self.turn or len(self.queue) or self.settlements.open.keys() - self._taken_earlier)
+
+    def return_jobs(self) -> None:
+        """Leave the queued load-balanced messages to other members. Internal."""
+        for message in self.queue.remove(self.settlements.is_returnable):
+            self.return_job(message)
+
+    def return_job(self, message: Message) -> None:
+        """Leave a load-balanced message that is no longer queued to another member. Internal."""
+        self.settlements.settle(message, _ENDING)
+
+    def close(self, error: BaseException | None) -> None:
+        """Mark the thread as ended, and release everything that waits for it. Internal."""
+        self.advance(ENDED)
+        self.queue.internal.extend(self._last_events)
+        self.end_turn()
+        self.release()
+        self.gate.close()
+        self._requests.close(self.name)
+        if error is None:
+            self.ended.set_result(None)
+        else:
+            self.ended.set_exception(error)
+            self.ended.exception()  # mark it as retrieved, because calling `wait` is optional
+
+    # Messages.
+
+    def push(self, message: Message, sender: "Mailbox") -> None:
+        """Accept a message from a thread of the same process. Internal."""
+        flags = message.head.flags
+        if flags & REPLY:
+            self._requests.complete(message)
+        elif self.state is not RUNNING and not self.accepts(Arrival.LOCAL, sender):
+            sender.dropped(undelivered(_ENDING, message.marker, self.address), flags)
+        else:
+            full = self.queue.put(message, urgent=flags & URGENT != 0)
+            if self.settlements.manual:
+                self.settlements.open[message] = partial(sender.settled_locally, message)
+            self.gate.wake()
+            if sender.gate.paused:
+                sender.gate.sent(self.address, len(message.body))
+            if (full or (self.gate.cycle_senders and self.gate.holds_back(sender.address))) and sender is not self:
+                sender.gate.pause(self.address)
+                self.gate.waiters[sender.address] = None
+
+    def push_confirmed(self, message: Message, sender: "Mailbox", settle: Settle) -> None:
+        """Work like `push`, and call `settle` with the message's outcome. Internal."""
+        if self.state is not RUNNING and not self.accepts(Arrival.LOCAL, sender):
+            settle(_ENDING)
+            return
+        self.push(message, sender)
+        if message.head.flags & CONFIRM or self.settlements.manual:
+            self.settlements.open[message] = settle
+        else:
+            settle(None)
+
+    def deliver(self, messages: list[Message], sender: str, flags: int, nbytes: int = 0) -> bool:
+        """Accept messages from another process, and return whether their sender must pause. Internal."""
+        if flags & REPLY:
+            for message in messages:
+                self._requests.complete(message)
+            return False
+        self.queue.extend(messages, urgent=flags & URGENT != 0, nbytes=nbytes)
+        self.gate.wake()
+        must_pause = self.queue.full or self.gate.holds_back(sender)
+        if must_pause:
+            self.gate.waiters[sender] = None
+        return must_pause
+
+    def admits(self, sender: str) -> bool:
+        """Return whether a paused sender may resume. Internal."""
+        return self.ending or (self.queue.low and not self.gate.holds_back(sender))
+
+    def threads(self) -> list[str]:
+        """Return the thread's address, for a handler that waits in its `drain`. Internal."""
+        return [self.address]
+
+    def fail(self, message: Message, reason: str) -> None:
+        """Reject a message whose handler has raised an exception. Internal."""
+        flags = message.head.flags
+        is_tracked = self.settlements.manual or flags & CONFIRM
+        # A handler that has settled its message has decided the outcome, but a requester may still wait for a reply.
+        if message in self.settlements.open or not is_tracked or flags & REQUEST:
+            self.report_failure(message, Failure(DROP_REJECTED, reason[:MAX_REASON_LENGTH]))
+
+    def report_failure(self, message: Message, failure: Failure) -> None:
+        """Report the failure of a received message to its sender, unless it is a broadcast. Internal."""
+        head = message.head
+        if head.flags & MULTICAST or self.settlements.settle(message, failure):
+            return
+        if sender := self._process.local(head.sender):
+            sender.settled_locally(message, failure)
+        else:
+            self._process.outgoing.settled(message, failure)
+
+    def begin_turn(self) -> None:
+        """Note that the calling task is about to run handlers. Internal."""
+        self.turn = Turn(self._process.clock.monotonic())
+        CURRENT_TURN.set(self.turn)
+
+    def end_turn(self) -> None:
+        """Note that no handler runs any more. Internal."""
+        if self.turn:
+            self.turn.is_over = True
+            self.turn.awaited.clear()
+            self.turn = None
+
+    def is_expired(self, message: Message) -> bool:
+        """Return whether the deadline of a request that has one has passed. Internal."""
+        return message.head.deadline <= self._process.clock.monotonic()
+
+    def drop_expired(self, message: Message) -> None:
+        """Dispose of a request that nobody waits for any more. Internal."""
+        if not self.settlements.settle(message, _EXPIRED):
+            self._process.outgoing.count(DROP_EXPIRED, 1)
+
+    # Events and flow control.
+
+    def dropped(self, event: Undelivered, flags: int) -> None:
+        """Handle the failure of a message that was sent with `flags`. Internal."""
+        if not self._requests.dropped(event) and flags & NOTIFY_DROP and not flags & REQUEST:
+            self.notify(event)
+
+    def settled_locally(self, message: Message, failure: Failure | None) -> None:
+        """Handle the outcome of a message to a thread of the same process. Internal."""
+        if failure:
+            self.dropped(undelivered(failure, message.marker, message.recipient), message.head.flags)
+
+    def notify(self, event: Event) -> None:
+        """Queue an event for `on_event`. Internal."""
+        if not isinstance(event, Crashed):
+            self._process.note_failure(event, is_heard=self.has_listener)
+        if self.has_listener or not self.ending:
+            self.queue.put_internal(event)
+            self.gate.wake()
+
+    tell = notify
+
+    def keep_refusals(self, start: int) -> None:
+        """Keep the local refusals among the events from index `start` on for the last report. Internal."""
+        events = self.queue.internal
+        latest = [events.pop() for _ in range(start, len(events))]
+        for event in reversed(latest):
+            is_local = not isinstance(event, Crashed) and self._process.local(event.recipient)
+            (self._last_events if is_local else events).append(event)
+
+    def release(self) -> None:
+        """Send xon to the waiting senders. Those that are held back will ask again. Internal."""
+        waiting = list(self.gate.waiters)
+        self.gate.waiters.clear()
+        for sender in waiting:
+            if self.ending or not self.gate.holds_back(sender):
+                self._process.send_xon(self, sender)
+
+    def _report_stalled(self, recipients: Collection[str]) -> None:
+        if recipients:
+            limit = self._process.settings.flow.block_limit
+            comment = f"senders wait for {', '.join(sorted(recipients))}, which finished no message for {limit:g} s"
+            self._raise_alarm(ALARM_RECIPIENT_STALLED, comment, auto_off=True)
+        else:
+            self._clear_alarm(ALARM_RECIPIENT_STALLED)
+
+    def _overdue(self, blocker: str) -> None:
+        comment = f"{self.address} stopped waiting for {blocker}, which stays full and shows no progress"
+        self._raise_alarm(ALARM_BLOCK_LIMIT, comment)
+
+    def _raise_alarm(
+        self, name: str, comment: str, *, severity: pb.Severity = pb.SEVERITY_WARNING, auto_off: bool = False
+    ) -> None:
+        comment = comment[:MAX_COMMENT_LENGTH]
+        self._process.outgoing.alarm(
+            pb.Alarm(name=name, severity=severity, on=True, auto_off=auto_off, origin=self.address, comment=comment)
+        )
+
+    def _clear_alarm(self, name: str) -> None:
+        self._process.outgoing.alarm(pb.Alarm(name=name[: MAX_NAME_LENGTH + 1], on=False, origin=self.address))

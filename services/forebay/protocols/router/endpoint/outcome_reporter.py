@@ -1,0 +1,84 @@
+"""`OutcomeReporter`: the part of a thread that learns which of its messages to other processes have failed."""
+
+from collections.abc import Container
+
+from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.protocols.router.endpoint.mailbox import Mailbox
+from forebay.protocols.router.events import Failure, undelivered
+from forebay.protocols.router.flags import (
+    CONFIRM,
+    NOTIFY_DROP,
+    RETRANSMITTED,
+    SENT_ONCE,
+)
+from forebay.protocols.router.message import Marker
+from forebay.protocols.router.outbox import Chunk, Outbox
+from forebay.protocols.router.skal import (
+    OUTCOME_UNKNOWN,
+)
+
+
+class OutcomeReporter(Mailbox):
+    """Passes the failures in a thread's outboxes on to its futures, requests and events."""
+
+    def report_dropped(self, outbox: Outbox, chunks: list[Chunk], notice: str, extra: str) -> None:
+        """Report the failure of every message of the chunks. Internal."""
+        for chunk in chunks:
+            end = min(chunk.first + chunk.count, outbox.next)
+            # A drop is conclusive only if no other copy of the message can exist.
+            copied = chunk.first if chunk.flags & SENT_ONCE else max(chunk.first, min(end, outbox.retransmitted))
+            self._report(outbox, range(chunk.first, copied), chunk.flags, Failure(OUTCOME_UNKNOWN, extra))
+            self._report(outbox, range(copied, end), chunk.flags, Failure(notice, extra))
+
+    given_up = report_dropped
+
+    def _report(self, outbox: Outbox, sequences: range, flags: int, failure: Failure) -> None:
+        awaited = outbox.confirmations.settle(sequences.start, sequences.stop, failure)
+        if failure.notice == OUTCOME_UNKNOWN:
+            self._process.count_unknown(awaited if flags & CONFIRM else len(sequences))
+        if flags & NOTIFY_DROP:
+            for sequence in sequences:
+                marker = Marker(self.address, outbox.incarnation, sequence)
+                self.dropped(undelivered(failure, marker, outbox.recipient), flags)
+
+    def report_unconfirmed(self, outbox: Outbox, sequences: range, extra: str) -> None:
+        """Give up waiting for the confirmations of a range of messages. Internal."""
+        self._report(outbox, sequences, CONFIRM, Failure(OUTCOME_UNKNOWN, extra))
+
+    def drop_receipt(self, outbox: Outbox, chunks: list[Chunk], receipt: pb.Receipt, notice: str) -> None:
+        """Handle a negative receipt, which has resolved `chunks`. Internal."""
+        flags = receipt.flags
+        # Otherwise the messages already have their outcome, and this receipt concerns another copy.
+        if chunks or flags & SENT_ONCE or (receipt.outcome == pb.OUTCOME_SHUTDOWN and not flags & RETRANSMITTED):
+            self.report_dropped(outbox, [Chunk(receipt.first, receipt.count, 0, flags, b"")], notice, receipt.extra)
+
+    def abandon(self, outbox: Outbox, failure: Failure) -> None:
+        """Give up all messages of an outbox. Those that were transmitted have an unknown outcome. Internal."""
+        notice, extra = failure
+        transmitted, end = outbox.transmitted, outbox.next
+        chunks = list(outbox.abandon())
+        unsent = [chunk for chunk in chunks if chunk.first >= transmitted]
+        self.report_dropped(outbox, chunks[: len(chunks) - len(unsent)], OUTCOME_UNKNOWN, extra)
+        self.report_dropped(outbox, unsent, notice, extra)
+        self.report_unconfirmed(outbox, range(end), extra)
+        if unsent:
+            self._process.outgoing.count(notice, sum(chunk.count for chunk in unsent))
+        self.gate.received(outbox)
+
+    def abandon_requests(self, crashed: Container[str], extra: str) -> None:
+        """Stop waiting for replies from threads that had received the requests before they crashed. Internal."""
+        self._requests.abandon(
+            lambda outbox, _: outbox.recipient in crashed and self._process.local(outbox.recipient) is None, extra
+        )
+
+    def probe_requests(self) -> None:
+        """Ask whether the threads that owe replies still exist, because only a crash is announced. Internal."""
+        for outbox in self._requests.waiting_outboxes():
+            self._process.outgoing.probe(outbox.request_probe())
+
+    def recipient_ended(self, answer: pb.Receipt) -> None:
+        """Fail the requests that the negative answer to such a probe covers. Internal."""
+        self._requests.abandon(
+            lambda outbox, sequence: outbox.incarnation == answer.incarnation and sequence <= answer.first,
+            f"the recipient has ended without replying ({answer.extra})",
+        )

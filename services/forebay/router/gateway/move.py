@@ -1,0 +1,153 @@
+"""Decides which messages a subscriber still gets while its router stops, and disposes of the others.
+
+The stream lasts until its deliveries are acknowledged, or until the router's time is up. While a delivery from before
+the stop keeps it open, the subscriber also gets:
+
+- Broadcasts, and requests that would expire before the subscriber could return. Holding them back would lose them.
+- Messages with a name that it has always acknowledged in less than half of the remaining time, unless the oldest
+  unacknowledged delivery has that name too.
+
+It gets only one at first, and more as it acknowledges them, because they may be waiting behind the earlier delivery.
+Of the other messages:
+
+- Load-balanced ones return to their senders, which choose another member or wait for one.
+- Those to the subscriber's own name stay with their senders, which retransmit them when the stream has ended.
+- Broadcasts are counted as missed.
+- Any that could not be sent again safely, such as the rest of a partly delivered parcel, are still delivered.
+"""
+
+import math
+from collections.abc import Container
+from typing import NamedTuple
+
+from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
+from forebay.protocols.router.endpoint.thread import Thread
+from forebay.protocols.router.endpoint.thread_state import DRAINING, LEAVING, MOVING
+from forebay.protocols.router.flags import MULTICAST, SENT_ONCE
+from forebay.protocols.router.message import Message
+from forebay.protocols.router.receipts import receipt_for
+from forebay.protocols.router.skal import DROP_DISCONNECTED
+from forebay.router.gateway.unacknowledged import UnacknowledgedDeliveries
+from forebay.runtime.clock import Clock
+
+LAST_SECONDS = 0.5
+"""The end of the router's time, in which it only waits for acknowledgements."""
+RETURN_SECONDS = 2.0
+"""Time that a subscriber needs to subscribe again, and its senders to find it."""
+SAFETY_FACTOR = 2
+"""How much longer than ever before a subscriber may take to acknowledge a message."""
+
+
+class Stop(NamedTuple):
+    """The terms on which a router stops."""
+
+    deadline: float
+    """The monotonic time at which the remaining streams are ended."""
+    senders: Container[str]
+    """The threads that stop with the router, and so cannot retransmit afterwards."""
+
+
+class Move:
+    """Takes the thread of one subscriber from `MOVING` to the end of its stream."""
+
+    def __init__(
+        self,
+        thread: Thread,
+        stop: Stop,
+        deliveries: UnacknowledgedDeliveries,
+        outgoing: RequestBuffer,
+        clock: Clock,
+        *,
+        is_named: bool,
+    ) -> None:
+        self.is_drained = False
+        """Whether the subscriber has sent `drain` since the move began."""
+        self._thread = thread
+        self._stop = stop
+        self._deliveries = deliveries
+        self._outgoing = outgoing
+        self._clock = clock
+        self._is_named = is_named
+        self._last_earlier_id = deliveries.last_id
+        self._acknowledged = 0
+        """Number of the later deliveries that have been acknowledged."""
+        self._left_from: dict[tuple[str, int], int] = {}
+        """By sender and incarnation: the number from which messages are left for the next subscription."""
+        thread.advance(MOVING)
+        thread.return_jobs()
+
+    def update(self) -> None:
+        """Stop the intake once the subscriber drains, the earlier deliveries are acknowledged, or time is short."""
+        if self._thread.state is not MOVING:
+            return
+        has_earlier = self._deliveries.oldest_id <= self._last_earlier_id
+        if self.is_drained or not has_earlier or self._remaining() < LAST_SECONDS:
+            self._thread.advance(LEAVING if self._is_named else DRAINING)
+            self._thread.return_jobs()
+
+    def note_acknowledgement(self, delivery_id: int) -> None:
+        """Record that the subscriber has acknowledged a delivery."""
+        self._acknowledged += delivery_id > self._last_earlier_id
+        self.update()
+
+    def is_full(self) -> bool:
+        """Return whether the subscriber has more unacknowledged deliveries of this move than it has acknowledged."""
+        unacknowledged = self._deliveries.last_id - self._last_earlier_id - self._acknowledged
+        return self._thread.state is MOVING and unacknowledged > self._acknowledged
+
+    def skips(self, message: Message) -> bool:
+        """Dispose of a message that the subscriber does not get, and return whether it is one."""
+        self.update()
+        if message.head.flags & MULTICAST:
+            return self._skips_broadcast()
+        if self._thread.settlements.is_job(message):
+            return self._skips_job(message)
+        return self._skips_direct(message)
+
+    def gaps(self) -> list[pb.Receipt]:
+        """Return receipts that ask for the messages that were left. Their senders would wait for many seconds."""
+        parcels = (
+            pb.Parcel(sender=sender, recipient=self._thread.address, incarnation=incarnation, first=first, count=1)
+            for (sender, incarnation), first in self._left_from.items()
+        )
+        return [receipt_for(parcel, pb.OUTCOME_GAP) for parcel in parcels]
+
+    def _skips_broadcast(self) -> bool:
+        if self._thread.state is MOVING:
+            return False
+        if not self.is_drained:
+            self._outgoing.count(DROP_DISCONNECTED, 1)
+        return True
+
+    def _skips_job(self, message: Message) -> bool:
+        settlements = self._thread.settlements
+        if not settlements.is_returnable(message) or self._is_in_time(message, 1):
+            return False
+        settlements.member.returned_names.add(message.name)
+        self._thread.return_job(message)
+        return True
+
+    def _skips_direct(self, message: Message) -> bool:
+        head, settlements = message.head, self._thread.settlements
+        if not self._is_named or head.flags & SENT_ONCE or head.sender in self._stop.senders:
+            return False
+        stream = head.sender, head.incarnation
+        if message.sequence < self._left_from.get(stream, math.inf):
+            count = settlements.direct_parcel_size(message)
+            if not count or self._is_in_time(message, count):
+                return False
+            self._left_from[stream] = message.sequence
+        settlements.leave_with_sender(message)
+        return True
+
+    def _is_in_time(self, message: Message, count: int) -> bool:
+        """Return whether to deliver a message that begins a run of `count`."""
+        if self._thread.state is not MOVING:
+            return False
+        if 0 < message.head.deadline < self._stop.deadline + RETURN_SECONDS:
+            return True
+        return SAFETY_FACTOR * count * self._deliveries.longest_seconds(message.name) < self._remaining()
+
+    def _remaining(self) -> float:
+        return self._stop.deadline - self._clock.monotonic()

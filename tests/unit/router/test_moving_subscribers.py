@@ -1,0 +1,345 @@
+"""What a subscriber gets while its router stops, and what waits for its next subscription. Time is virtual."""
+
+import asyncio
+from collections import Counter
+
+import pytest
+
+from forebay.client.router import DroppedError, Flag, OutcomeUnknownError
+from forebay.pb.router.v1 import router_pb2 as pb
+from support.router.virtual import now, scenario, settle
+
+WORK_SECONDS = 8
+"""The documented time for acknowledgements."""
+QUICK = {"lookup": 0.01}
+either_address = pytest.mark.parametrize("recipient", ["catalog", "pool"])
+
+
+class Shop:
+    """A caller at the router that stays."""
+
+    def __init__(self, thread, recipient):
+        self.thread = thread
+        self._recipient, self._balanced = recipient, recipient == "pool"
+
+    def send(self, name, body=b""):
+        return self.thread.send_confirmed(self._recipient, name, body, balanced=self._balanced)
+
+    def ask(self, name, body=b"", seconds=5):
+        asking = self.thread.request(self._recipient, name, body, timeout=seconds, balanced=self._balanced)
+        return asyncio.create_task(asking)
+
+
+async def begin(domain, recipient, seconds, **options):
+    worker = await domain.worker(seconds, name="catalog", groups=["pool"], **options)
+    return worker, Shop(await domain.thread("shop"), recipient)
+
+
+async def start_stopping(domain):
+    await settle()
+    stopping = asyncio.create_task(domain.routers[0].stop())
+    await asyncio.sleep(0.01)
+    return stopping
+
+
+async def repeat(call, name, count, interval):
+    calls = []
+    for number in range(count):
+        calls.append(call(name, b"%d" % number))
+        await asyncio.sleep(interval)
+    await asyncio.gather(*calls)
+
+
+def times_handled(worker, name):
+    return set(Counter(message.body for message in worker.handled if message.name == name and message.body).values())
+
+
+@either_address
+@pytest.mark.parametrize("long_name", ["export", "lookup"])
+@scenario(routers=2)
+async def test_one_long_job_makes_no_request_time_out(domain, recipient, long_name):
+    seconds = {}
+    worker, shop = await begin(domain, recipient, seconds, prefetch=8)
+    export = shop.send(long_name)
+    stopping = await start_stopping(domain)
+    seconds |= QUICK
+
+    await repeat(shop.ask, "lookup", 40, 0.25)
+
+    assert times_handled(worker, "lookup") == {1}
+    assert await stopping == pytest.approx(WORK_SECONDS, abs=0.2)
+    with pytest.raises(OutcomeUnknownError, match="the router stopped"):
+        await export
+
+
+@either_address
+@scenario(routers=2)
+async def test_messages_that_the_subscriber_handles_quickly_do_not_wait_for_a_long_job(domain, recipient):
+    worker, shop = await begin(domain, recipient, QUICK | {"export": 7.9})
+    await shop.send("lookup")
+    export = shop.send("export")
+    await start_stopping(domain)
+
+    for _ in range(7):
+        async with asyncio.timeout(0.2):
+            await asyncio.gather(*(shop.send("lookup") for _ in range(3)))
+        await asyncio.sleep(0.9)
+
+    assert worker.router is domain.routers[0]
+    await export
+
+
+@either_address
+@pytest.mark.parametrize(
+    ("name", "is_known"), [("export", False), ("report", False), ("report", True)], ids=["same", "unknown", "known"]
+)
+@scenario(routers=2)
+async def test_job_that_could_outlast_the_router_waits_for_the_next_subscription(domain, recipient, name, is_known):
+    seconds = {"export": 0.01, "report": 6}
+    worker, shop = await begin(domain, recipient, seconds, prefetch=8)
+    await shop.send("export")
+    if is_known:
+        await shop.send("report")
+    seconds["export"] = 6
+    export = shop.send("export")
+    await start_stopping(domain)
+    await asyncio.sleep(3)
+
+    await asyncio.gather(export, shop.send(name, b"sent"), shop.ask(name, b"asked", seconds=60))
+
+    assert times_handled(worker, name) == {1}
+
+
+@either_address
+@scenario(routers=2)
+async def test_worker_that_handles_one_message_at_a_time_loses_none(domain, recipient):
+    worker, shop = await begin(domain, recipient, {"lookup": 0.2, "export": 7}, is_sequential=True, prefetch=64)
+    await shop.send("lookup")
+    export = shop.send("export")
+    await start_stopping(domain)
+
+    await asyncio.gather(export, repeat(shop.send, "lookup", 20, 0.1))
+
+    assert times_handled(worker, "lookup") == {1}
+
+
+@scenario(routers=2)
+async def test_subscriber_gets_more_at_once_as_it_acknowledges(domain):
+    _, shop = await begin(domain, "catalog", {"lookup": 0.5, "export": 7})
+    export = shop.send("export")
+    await start_stopping(domain)
+    began = now()
+
+    await asyncio.gather(*(shop.ask("lookup") for _ in range(7)))
+
+    assert now() - began == pytest.approx(3 * 0.5, abs=0.1)
+    await export
+
+
+@scenario(routers=2)
+async def test_batch_that_would_take_too_long_waits_as_a_whole_and_keeps_its_order(domain):
+    worker, shop = await begin(domain, "catalog", {"lookup": 0.2, "export": 7})
+    await shop.send("lookup")
+    export = shop.send("export")
+    await start_stopping(domain)
+    bodies = [b"%d" % number for number in range(31)]
+
+    receipts = [shop.send("lookup", body) for body in bodies[:-1]]
+    await asyncio.sleep(1)
+    receipts.append(shop.send("lookup", bodies[-1]))
+    await asyncio.sleep(1)
+
+    assert worker.names == ["lookup", "export"]
+    await asyncio.gather(export, *receipts)
+    assert [message.body for message in worker.received[2:]] == bodies
+
+
+@scenario(routers=2)
+async def test_rest_of_a_partly_delivered_parcel_is_still_delivered(domain):
+    worker, shop = await begin(domain, "catalog", {"report": 1}, prefetch=1)
+    receipts = [shop.send("report", b"%d" % number) for number in range(3)]
+    stopping = await start_stopping(domain)
+
+    await asyncio.gather(*receipts)
+
+    assert await stopping == pytest.approx(3, abs=0.2)
+    assert times_handled(worker, "report") == {1}
+
+
+@scenario(routers=2)
+async def test_nothing_is_delivered_in_the_last_moment(domain):
+    worker, shop = await begin(domain, "catalog", QUICK)
+    await shop.send("lookup")
+    export = shop.send("export")
+    await start_stopping(domain)
+    await asyncio.sleep(WORK_SECONDS - 0.3)
+
+    await shop.ask("lookup", seconds=2)
+
+    assert worker.router is domain.routers[1]
+    assert isinstance(export.exception(), OutcomeUnknownError)
+
+
+@scenario(routers=2)
+async def test_message_that_waited_arrives_as_soon_as_the_subscriber_is_back(domain):
+    _, shop = await begin(domain, "catalog", QUICK | {"export": 4})
+    export = shop.send("export")
+    await start_stopping(domain)
+    lookup = shop.send("lookup")
+
+    await export
+
+    await asyncio.wait_for(lookup, 0.2)
+
+
+@either_address
+@scenario(routers=2)
+async def test_constant_traffic_does_not_keep_the_stream_open(domain, recipient):
+    worker, shop = await begin(domain, recipient, {"lookup": 0.15, "export": 1}, prefetch=8)
+    export = shop.send("export")
+    stopping = await start_stopping(domain)
+
+    await asyncio.gather(export, repeat(shop.ask, "lookup", 30, 0.1))
+
+    assert await stopping < 1.5
+    assert times_handled(worker, "lookup") == {1}
+
+
+@scenario(routers=2)
+async def test_queued_and_new_jobs_go_to_another_member_at_once(domain):
+    first, shop = await begin(domain, "pool", {"export": 7}, prefetch=1)
+    other = Shop(await domain.thread("other"), "pool")
+    export = shop.send("export")
+    await settle()
+    queued = other.send("export")
+    await settle()
+    second = await domain.worker({"export": 0.01}, domain.routers[1], groups=["pool"])
+    await start_stopping(domain)
+
+    async with asyncio.timeout(2):
+        await asyncio.gather(queued, *(other.send("export") for _ in range(5)))
+
+    assert (first.names, len(second.handled)) == (["export"], 6)
+    await export
+
+
+@scenario(routers=2)
+async def test_job_that_was_returned_is_not_offered_again_and_again(domain):
+    _, shop = await begin(domain, "pool", {"export": 3, "report": 1})
+    export = shop.send("export")
+    await start_stopping(domain)
+    routed = domain.routers[0].node.switch.messages
+
+    report = shop.send("report")
+    await asyncio.sleep(2)
+
+    assert domain.routers[0].node.switch.messages - routed == 1
+    await asyncio.gather(export, report)
+
+
+@scenario(routers=2)
+async def test_broadcasts_are_delivered_while_an_earlier_delivery_keeps_the_stream_open(domain):
+    worker, shop = await begin(domain, "catalog", {"news": 0.01, "export": 1, "lookup": 2})
+    export = shop.send("export")
+    await start_stopping(domain)
+
+    shop.thread.multicast("pool", "news", b"early")
+    await settle()
+    lookup = shop.ask("lookup")
+    await export
+    shop.thread.multicast("pool", "news", b"late")
+    await lookup
+
+    assert [message.body for message in worker.received if message.name == "news"] == [b"early"]
+    assert domain.routers[0].node.switch.dropped == {"skal-drop-disconnected": 1}
+
+
+@scenario(routers=2)
+async def test_message_that_is_sent_only_once_is_still_delivered(domain):
+    worker, shop = await begin(domain, "catalog", {"note": 0.01, "export": 1})
+    export = shop.send("export")
+    await start_stopping(domain)
+
+    shop.thread.send("catalog", "note", flags=Flag.DROP_OK)
+    await export
+
+    assert worker.names == ["export", "note"]
+
+
+@scenario(routers=2)
+async def test_call_at_the_stopping_router_is_still_delivered(domain):
+    worker, shop = await begin(domain, "catalog", {"note": 0.01, "export": 1}, prefetch=1)
+    export = shop.send("export")
+    await settle()
+    call = domain.routers[0].send("catalog", "note")
+    await start_stopping(domain)
+
+    await asyncio.gather(export, call)
+
+    assert worker.names == ["export", "note"]
+
+
+@scenario(routers=2)
+async def test_subscriber_without_a_name_gets_direct_messages_until_it_leaves_and_then_refuses_them(domain):
+    worker = await domain.worker({"export": 1, "report": 2})
+    shop = Shop(await domain.thread("shop"), worker.responses[0].address)
+    export = shop.send("export")
+    await start_stopping(domain)
+
+    report = shop.send("report")
+    await export
+    with pytest.raises(DroppedError, match="shutdown"):
+        await shop.send("report")
+    await report
+    await settle()
+    with pytest.raises(DroppedError, match="no-recipient"):
+        await asyncio.wait_for(shop.send("report"), 3)
+
+
+@pytest.mark.parametrize("announce_stop", [False, True])
+@scenario()
+async def test_stop_is_announced_once_and_only_on_request(domain, announce_stop):
+    worker, shop = await begin(domain, "catalog", {"export": 1}, announce_stop=announce_stop)
+    export = shop.send("export")
+
+    stopping = await start_stopping(domain)
+    assert worker.responses[2:] == [pb.SubscribeResponse(stopping=True)] * announce_stop
+    await asyncio.gather(stopping, export)
+
+    assert len(worker.responses) == 2 + announce_stop
+    assert "subscribe again" in str(worker.call.error)
+
+
+@either_address
+@scenario(routers=2)
+async def test_subscriber_that_drains_after_the_announcement_gets_nothing_new_and_loses_nothing(domain, recipient):
+    worker, shop = await begin(domain, recipient, QUICK | {"export": 2}, announce_stop=True)
+    export = shop.send("export")
+    await start_stopping(domain)
+
+    await worker.drain()
+    await settle()
+    lookup = shop.ask("lookup")
+    shop.thread.multicast("pool", "news")
+    await worker.running
+
+    assert (worker.names, worker.call.error) == (["export"], None)
+    assert domain.routers[0].node.switch.dropped["skal-drop-disconnected"] == 0
+    await domain.worker(QUICK, domain.routers[1], name="catalog", groups=["pool"])
+    await asyncio.gather(export, lookup)
+
+
+@scenario(routers=2)
+async def test_subscriber_that_was_already_draining_ends_normally(domain):
+    worker, shop = await begin(domain, "catalog", {"export": 1}, prefetch=1, announce_stop=True)
+    receipts = [shop.send("export")]
+    await settle()
+    receipts.append(shop.send("export"))
+    await settle()
+    await worker.drain()
+
+    await start_stopping(domain)
+    await asyncio.gather(worker.running, *receipts)
+
+    assert (worker.router, worker.call.error) == (domain.routers[0], None)
+    assert not any(response.stopping for response in worker.responses)
