@@ -16,6 +16,7 @@ class Inbox:
         self._steps: deque[tuple[Callable[[Any], None], Any]] = deque()
         self._wakeup: list[None] = []
         """Empty unless a scheduled run has yet to begin."""
+        self._is_held = False
 
     def post(self, step: Callable[[T], None], argument: T) -> None:
         """Run a step, which must not raise, before anything that this thread schedules on the loop later."""
@@ -25,8 +26,19 @@ class Inbox:
             self._loop.call_soon_threadsafe(self._run, wakeup)
             self._wakeup = wakeup
 
+    def hold(self) -> None:
+        """Keep all steps waiting until `release`. Call it on the loop."""
+        self._is_held = True
+
+    def release(self) -> None:
+        """Run the steps that `hold` has kept waiting. Call it on the loop."""
+        self._is_held = False
+        self._run([])
+
     def _run(self, wakeup: list[None]) -> None:
         wakeup.clear()
+        if self._is_held:
+            return
         for _ in range(len(self._steps)):
             step, argument = self._steps.popleft()
             step(argument)

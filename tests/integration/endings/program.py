@@ -5,6 +5,7 @@ import atexit
 import inspect
 import signal
 import sys
+import threading
 import time
 from dataclasses import dataclass
 from enum import StrEnum, auto
@@ -135,4 +136,5 @@ def main(program, run: Run) -> None:
         sys.last_value = error
         raise
     finally:
+        threading._shutdown()
         atexit._run_exitfuncs()

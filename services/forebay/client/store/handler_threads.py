@@ -8,6 +8,8 @@ from contextvars import copy_context
 from functools import partial
 from queue import SimpleQueue
 
+from forebay.client.inbox import Inbox
+
 Outcome = tuple[object, BaseException | None]
 
 
@@ -19,10 +21,11 @@ class HandlerThreads:
         self._threads = 0
         self._busy = 0
 
-    async def run(self, call: Callable[[], object]) -> object:
-        """Return the result of `call()` from one of the threads, or raise its exception."""
+    async def run(self, call: Callable[[], object], inbox: Inbox) -> object:
+        """Run `call()` in one of the threads, which passes its result or its exception through `inbox`."""
         if self._busy == self._threads:
-            threading.Thread(target=self._serve, name=f"forebay-worker-{self._threads}", daemon=True).start()
+            name = f"forebay-worker-{self._threads}"
+            threading.Thread(target=self._serve, args=(inbox,), name=name, daemon=True).start()
             self._threads += 1
         outcome: asyncio.Future[Outcome] = asyncio.get_running_loop().create_future()
         self._busy += 1
@@ -38,7 +41,7 @@ class HandlerThreads:
         for _ in range(self._threads):
             self._calls.put(None)
 
-    def _serve(self) -> None:
+    def _serve(self, inbox: Inbox) -> None:
         for call, future in iter(self._calls.get, None):
             outcome: Outcome
             try:
@@ -46,7 +49,7 @@ class HandlerThreads:
             except BaseException as error:  # noqa: BLE001 `run` raises it
                 outcome = None, error
             with suppress(RuntimeError):  # The loop has closed after a shutdown timeout.
-                future.get_loop().call_soon_threadsafe(_resolve, future, outcome)
+                inbox.post(partial(_resolve, future), outcome)
 
 
 def _resolve(future: asyncio.Future[Outcome], outcome: Outcome) -> None:

@@ -72,10 +72,12 @@ class Worker:
         self._shutdown_timeout = shutdown_timeout
         self._send_reply = send_reply
         self._inbox: Inbox
+        """Carries the settlements and the outcomes of plain handlers."""
         self._jobs: set[asyncio.Task[None]] = set()
         self._wakeup = asyncio.Event()
-        """Set when a job ends or the worker is stopped."""
+        """Set when a job ends, or the worker is stopped or resumed."""
         self._stopped = False
+        self._is_suspended = False
         self._exit: BaseException | None = None
         """A `SystemExit` or the like from a handler."""
         self._loop: asyncio.AbstractEventLoop | None = None
@@ -131,6 +133,20 @@ class Worker:
         """The number of jobs that have started and not ended."""
         return len(self._jobs)
 
+    async def _suspend(self, seconds: float) -> None:
+        """Start no job, and wait for the running ones. Until `_resume`, ignore what plain handlers do after that."""
+        self._is_suspended = True
+        try:
+            if self._jobs:
+                await asyncio.wait(self._jobs, timeout=seconds)
+        finally:
+            self._inbox.hold()
+
+    def _resume(self) -> None:
+        self._is_suspended = False
+        self._inbox.release()
+        self._wakeup.set()
+
     @property
     def _abandoned(self) -> bool:
         """Whether the running jobs are given up, so that closing the consumer requeues them."""
@@ -146,14 +162,25 @@ class Worker:
 
     async def _dispatch(self) -> None:
         async for delivery in self._consumer:
+            if self._is_suspended:
+                await self._wait_while(lambda: self._is_suspended)
+                if self._stopped:
+                    self._consumer._make_ready(delivery)  # It returns to the queue like the others in the buffer.
+                    return
             job = asyncio.ensure_future(self._run_job(delivery))
             self._jobs.add(job)
             job.add_done_callback(self._job_ended)
             # If the handler never awaits, this runs it to its end, and its acknowledgement leaves before the next.
             await asyncio.sleep(0)
-            while len(self._jobs) >= self._concurrency and not self._stopped:
-                self._wakeup.clear()
-                await self._wakeup.wait()
+            await self._wait_while(self._is_full)
+
+    def _is_full(self) -> bool:
+        return len(self._jobs) >= self._concurrency
+
+    async def _wait_while(self, condition: Callable[[], bool]) -> None:
+        while condition() and not self._stopped:
+            self._wakeup.clear()
+            await self._wakeup.wait()
 
     def _job_ended(self, job: "asyncio.Task[None]") -> None:
         self._jobs.discard(job)
@@ -199,7 +226,7 @@ class Worker:
         return job
 
     def _take_job(self) -> Delivery | None:
-        delivery = self._consumer._take()
+        delivery = None if self._is_suspended else self._consumer._take()
         return delivery and self._as_job(delivery)
 
     async def _run_job(self, delivery: Delivery) -> None:
@@ -231,7 +258,7 @@ class Worker:
             if self._consumer._ready and self._consumer._start.prefetch > self._concurrency:
                 series.open()
             try:
-                result = await self._threads.run(series.run)
+                result = await self._threads.run(series.run, self._inbox)
             finally:
                 series.close()
         else:

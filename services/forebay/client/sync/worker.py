@@ -3,22 +3,30 @@
 import asyncio
 import atexit
 import sys
-import time
+from collections.abc import Callable, Coroutine
 from concurrent.futures import Future, wait
 from contextlib import suppress
 from contextvars import ContextVar
+from functools import partial
 from typing import Self
 
 from forebay.client.errors import ClientError, ClosedError
 from forebay.client.store.worker import Worker
 from forebay.client.sync.background import LOOP, SIGNAL_POLL_SECONDS
-from forebay.runtime.ending import HANDOVER_SECONDS, log_unfinished
+from forebay.client.sync.program_end import call_before_cleanup
+from forebay.runtime.ending import HANDOVER_SECONDS, hand_over, log_unfinished, until
 from forebay.util.library_log import LibraryLogger
+
+RESUME_SECONDS = 0.5
+"""Suspended workers continue if Python is still waiting for its thread pools after this time."""
+RETURN_SECONDS = 0.5
+"""Time for returning the jobs that have not started, when a program ends without waiting for all results."""
+STEP_SECONDS = 3 * HANDOVER_SECONDS
+"""Limit on a step of a program's end. Only a handler that blocks the event loop makes one take so long."""
 
 _CURRENT: ContextVar["SyncWorker | None"] = ContextVar("worker", default=None)
 """The worker whose handler is running."""
-_UNCLOSED: set["SyncWorker"] = set()
-"""The running workers that nobody has begun to close."""
+_RUNNING: set["SyncWorker"] = set()
 
 log = LibraryLogger(__name__)
 
@@ -33,6 +41,7 @@ class SyncWorker:
         """Take ownership of a worker that has not been started."""
         self._worker = worker
         self._ended: Future[BaseException | None] | None = None
+        self._is_closing = False
 
     def __enter__(self) -> Self:
         self.start()
@@ -50,8 +59,8 @@ class SyncWorker:
         if self._ended is not None:
             raise ClosedError("a worker runs only once: create another")
         self._ended = asyncio.run_coroutine_threadsafe(self._run(), LOOP.get())
-        _UNCLOSED.add(self)
-        self._ended.add_done_callback(lambda _: _UNCLOSED.discard(self))
+        _RUNNING.add(self)
+        self._ended.add_done_callback(lambda _: _RUNNING.discard(self))
 
     def run(self) -> None:
         """Handle messages until `stop`. After Ctrl-C, it finishes the running jobs before it raises.
@@ -72,8 +81,10 @@ class SyncWorker:
         Raises:
             ServiceError: The queue does not exist, access is denied, or the store stayed unavailable.
         """
-        _UNCLOSED.discard(self)
+        self._is_closing = True
         self.stop()
+        if self._worker._is_suspended:  # An exit hook of the program wants the jobs to finish.
+            LOOP.get().call_soon_threadsafe(self._worker._resume)
         if error := self._wait():
             raise error
 
@@ -87,9 +98,21 @@ class SyncWorker:
             wait([self._ended], SIGNAL_POLL_SECONDS)
         return self._ended.result()
 
-    def _finish_by(self, deadline: float) -> None:
-        if self._ended is not None:
-            wait([self._ended], max(0.0, deadline - time.monotonic()))
+    def _allowed(self, seconds: float) -> float:
+        """Return 0 instead of `seconds` if an exception has ended the program, or it has abandoned a `close`."""
+        return 0.0 if self._is_closing or hasattr(sys, "last_value") else seconds
+
+    async def _suspend(self, seconds: float) -> None:
+        if not self._worker._is_suspended:
+            await self._worker._suspend(self._allowed(seconds))
+
+    async def _finish(self, seconds: float) -> None:
+        self.stop()
+        await self._suspend(seconds)
+        reporting = 0.0 if self._worker.running_jobs else self._allowed(seconds)
+        await hand_over(until(lambda: self._ended is None or self._ended.done()), max(reporting, RETURN_SECONDS))
+
+    def _log_running_jobs(self) -> None:
         problem = "jobs were still running, so they return to the queue"
         log_unfinished(
             "worker", self._worker.running_jobs, problem, "call the worker's `close` before the program ends"
@@ -106,15 +129,54 @@ class SyncWorker:
         return None
 
 
+class _ProgramEnd:
+    """Gives the jobs of unclosed workers time before Python's cleanup, and acknowledges none that runs into it."""
+
+    def __init__(self) -> None:
+        self._resuming: asyncio.TimerHandle | None = None
+        self.stopped: list[SyncWorker] = []
+
+    async def suspend(self) -> None:
+        """Let the running jobs finish. Do not stop the workers yet, because a task in a thread pool may use them."""
+        workers = list(_RUNNING)
+        await asyncio.gather(*(each._suspend(HANDOVER_SECONDS) for each in workers))
+        self._resuming = asyncio.get_running_loop().call_later(RESUME_SECONDS, self._resume, workers)
+
+    async def finish(self, *, may_wait: bool = True) -> None:
+        """Stop the workers. Those that are not suspended first get time for their running jobs."""
+        seconds = HANDOVER_SECONDS if may_wait else 0.0
+        if self._resuming:
+            self._resuming.cancel()
+        workers = list(_RUNNING)
+        _RUNNING.difference_update(workers)
+        self.stopped += workers
+        await asyncio.gather(*(each._finish(seconds) for each in workers))
+
+    def _resume(self, workers: list[SyncWorker]) -> None:
+        for each in workers:
+            each._worker._resume()
+
+
+def _run_step(step: Callable[[], Coroutine[None, None, None]]) -> None:
+    if not _RUNNING:
+        return
+    with suppress(ClientError, TimeoutError):
+        loop = LOOP.get()  # It raises in a forked process, whose workers are those of its parent.
+        running = asyncio.run_coroutine_threadsafe(step(), loop)
+        try:
+            running.result(STEP_SECONDS)
+        finally:
+            running.cancel()
+
+
+_END = _ProgramEnd()
+call_before_cleanup(partial(_run_step, _END.suspend), partial(_run_step, _END.finish))
+
+
 @atexit.register
-def _finish_workers() -> None:
-    """Give the running jobs of unclosed workers time to finish, unless an exception has ended the program."""
-    has_failed = hasattr(sys, "last_value")
-    deadline = time.monotonic() + (0.0 if has_failed else HANDOVER_SECONDS)
-    workers = list(_UNCLOSED)
-    with suppress(ClientError):
-        for worker in workers:
-            LOOP.get()  # It raises in a forked process, whose workers are those of its parent.
-            worker.stop()
-        for worker in workers:
-            worker._finish_by(deadline)
+def _log_unfinished_jobs() -> None:
+    """Log the jobs that are left after the program's own hooks, which may have closed their workers."""
+    # Workers still run only if Ctrl-C has interrupted the steps above, or if this module was imported during them.
+    _run_step(partial(_END.finish, may_wait=False))
+    while _END.stopped:
+        _END.stopped.pop()._log_running_jobs()

@@ -1,0 +1,69 @@
+"""When a program ends, the jobs of its unclosed worker finish before Python's cleanup, or are not acknowledged."""
+
+import sys
+from functools import partial
+from uuid import uuid4
+
+import pytest
+
+from forebay.runtime.ending import UNFINISHED
+from integration.client import unclosed_programs
+from support.common.processes import Forked, Running
+
+pytestmark = pytest.mark.quick
+
+
+@pytest.fixture(params=["fork", pytest.param("script", marks=pytest.mark.slow)])
+def run(request, broker, shared_store, tmp_path):
+    """Return a function that runs a program, and returns the jobs done, the number left in the queue, and the log."""
+    queue = f"exports-{uuid4()}"
+
+    def run(program, **queue_arguments):
+        broker.declare_queue(queue, arguments=queue_arguments)
+        for job in "first", "second":
+            broker.publish(queue, job, exchange="")
+        arguments = program.__name__, shared_store.address, queue, tmp_path
+        if request.param == "fork":
+            process = Forked(partial(unclosed_programs.run_in_fork, *arguments), tmp_path / "log")
+        else:
+            process = Running([sys.executable, unclosed_programs.__file__, *arguments], tmp_path / "log")
+        try:
+            assert process.wait(120) == 0
+        finally:
+            process.kill()
+        assert "Traceback" not in process.tail()
+        status = broker.queue(queue).status
+        return sorted(each.stem for each in tmp_path.glob("*.done")), status.ready + status.unacked, process.tail()
+
+    yield run
+    broker.delete_queue(queue)
+
+
+def test_job_on_its_last_attempt_finishes_with_its_pool_and_files_and_the_next_keeps_its_attempt(run):
+    assert run(unclosed_programs.job_needs_a_pool, **{"x-delivery-limit": 0}) == (["first"], 1, "")
+
+
+@pytest.mark.parametrize(
+    "program",
+    [
+        unclosed_programs.handler_returns_too_late,
+        unclosed_programs.handler_acknowledges_too_late,
+        unclosed_programs.exception_ends_the_program,
+    ],
+)
+def test_job_that_runs_into_the_cleanup_stays_in_the_queue(run, program):
+    done, left, log = run(program)
+    assert (done, left) == ([], 2)
+    assert log.count(UNFINISHED) == 1
+    assert "messages=1" in log
+
+
+def test_exit_hook_that_closes_the_worker_finishes_a_job_of_any_length(run):
+    assert run(unclosed_programs.exit_hook_closes_the_worker) == (["first"], 1, "")
+
+
+@pytest.mark.parametrize(
+    "program", [unclosed_programs.thread_outlives_the_main_thread, unclosed_programs.pool_task_outlives_the_main_thread]
+)
+def test_worker_takes_jobs_until_the_last_thread_has_ended(run, program):
+    assert run(program) == (["first", "second"], 0, "")

@@ -1,0 +1,151 @@
+"""Programs that end without closing their blocking worker. Arguments: PROGRAM ADDRESS QUEUE DIRECTORY.
+
+Each finds the jobs `first` and `second` in its queue, and creates a file in the directory for each job that it does.
+"""
+
+import atexit
+import shutil
+import sys
+import tempfile
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from forebay.client.sync import SyncStore
+from forebay.client.sync import worker as worker_module
+
+CLEANUP_SECONDS = 0.1
+"""Longer than Python's cleanup, or an acknowledgement, usually takes. If it is not, a test only misses a fault."""
+
+
+class Exporter:
+    """A handler that needs a temporary directory, and ignores its loss."""
+
+    def __init__(self, address, queue, directory):
+        self.store = SyncStore(address, timeout=None)
+        self.queue = queue
+        self.directory = directory
+        self.scratch = Path(tempfile.mkdtemp(dir=directory))
+        atexit.register(shutil.rmtree, self.scratch)
+        self.started = threading.Semaphore(0)
+
+    def start(self, handler):
+        """Start a worker, and return it once its first job is running."""
+
+        def handle(job):
+            self.started.release()
+            handler(job)
+
+        worker = self.store.worker(self.queue, handle, prefetch=2)
+        worker.start()
+        self.started.acquire()
+        return worker
+
+    def export(self, job):
+        if self.scratch.exists():
+            Path(self.directory, f"{job.body.decode()}.done").touch()
+
+
+def _export_after(exporter, event):
+    def handle(job):
+        event.wait()
+        time.sleep(CLEANUP_SECONDS)
+        exporter.export(job)
+
+    return handle
+
+
+def _wait_until_suspended(worker):
+    while not worker._worker._is_suspended:
+        time.sleep(0.01)
+
+
+def job_needs_a_pool(exporter):
+    def handle(job):
+        has_started.wait()
+        _wait_until_suspended(worker)
+        time.sleep(CLEANUP_SECONDS)
+        pool.submit(exporter.export, job).result()
+
+    worker_module.RESUME_SECONDS = 60
+    pool, has_started = ThreadPoolExecutor(), threading.Event()
+    pool.submit(int).result()
+    worker = exporter.start(handle)
+    has_started.set()
+
+
+def _outlast_the_wait(exporter, settle):
+    def handle(job):
+        is_cleaning_up.wait()
+        settle(job)
+
+    def clean_up():
+        is_cleaning_up.set()
+        time.sleep(CLEANUP_SECONDS)
+
+    is_cleaning_up = threading.Event()
+    exporter.start(handle)
+    atexit.register(clean_up)
+
+
+def handler_returns_too_late(exporter):
+    worker_module.HANDOVER_SECONDS = 0
+    _outlast_the_wait(exporter, lambda _: None)
+
+
+def handler_acknowledges_too_late(exporter):
+    worker_module.HANDOVER_SECONDS = 0
+    _outlast_the_wait(exporter, lambda job: job.ack())
+
+
+def exception_ends_the_program(exporter):
+    _outlast_the_wait(exporter, lambda _: None)
+    sys.last_value = RuntimeError("as Python records an uncaught exception")
+
+
+def exit_hook_closes_the_worker(exporter):
+    worker_module.HANDOVER_SECONDS = 0
+    is_cleaning_up = threading.Event()
+    atexit.register(exporter.start(_export_after(exporter, is_cleaning_up)).close)
+    atexit.register(is_cleaning_up.set)
+
+
+def thread_outlives_the_main_thread(exporter):
+    def go_on():
+        threading.main_thread().join()
+        has_main_thread_ended.set()
+        exporter.started.acquire()
+
+    has_main_thread_ended = threading.Event()
+    exporter.start(_export_after(exporter, has_main_thread_ended))
+    threading.Thread(target=go_on).start()
+
+
+def pool_task_outlives_the_main_thread(exporter):
+    def go_on():
+        _wait_until_suspended(worker)
+        has_main_thread_ended.set()
+        exporter.started.acquire()
+
+    worker_module.RESUME_SECONDS = 0
+    has_main_thread_ended = threading.Event()
+    worker = exporter.start(_export_after(exporter, has_main_thread_ended))
+    ThreadPoolExecutor().submit(go_on)
+
+
+def run(program, *arguments):
+    worker_module.HANDOVER_SECONDS = worker_module.STEP_SECONDS = 600  # longer than any test may wait
+    globals()[program](Exporter(*arguments))
+
+
+def run_in_fork(*arguments):
+    """Run a program, and then end as Python ends a script."""
+    worker_module.RETURN_SECONDS = 0
+    run(*arguments)
+    threading._shutdown()
+    atexit._run_exitfuncs()
+
+
+if __name__ == "__main__":
+    run(*sys.argv[1:])
