@@ -115,6 +115,7 @@ class Bridge:
                 for task in ended:
                     task.result()
             finally:
+                self.node.stop_intake()
                 for task in tasks:
                     task.cancel()
                 await asyncio.gather(*tasks, return_exceptions=True)
@@ -130,8 +131,9 @@ class Bridge:
         await hand_over(self.node.finish_callbacks(), self.node.settings.close_timeout)
 
     async def _drop_rest(self, subscription: Subscription) -> None:
-        subscription.close()
-        async for delivery in subscription:
+        """Leave the subscription open, or the node would acknowledge the samples that it has refused."""
+        while subscription.unread:
+            delivery = await anext(subscription)
             self.counters.away += len(delivery.payloads)
 
     def _count_loss(self, loss: DeliveryLoss) -> None:

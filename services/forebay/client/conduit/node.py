@@ -138,9 +138,13 @@ class Node:
         finally:
             await self._close()
 
+    def stop_intake(self) -> None:
+        """Take no more samples from peers, which report them as lost when the session ends. Internal."""
+        self._is_finishing = True
+
     async def finish_callbacks(self) -> None:
         """Take no more samples from peers, and wait until the callbacks have handled the others. Internal."""
-        self._is_finishing = True
+        self.stop_intake()
         await until(self._have_callbacks_finished)
 
     def _have_callbacks_finished(self) -> bool:
@@ -150,13 +154,9 @@ class Node:
 
     def _take(self, subscription: Subscription, delivery: Delivery) -> int:
         """Queue samples. A closing node takes only its own, which one callback may have written for another."""
-        if not self._is_finishing or delivery.peer_id == self.peer_id:
-            return subscription.take(delivery)
-        # A sender that hears of no discards would count them as delivered, so it is left waiting instead.
-        sender = next((each for each in self._runtime.peers if each.peer_id == delivery.peer_id), None)
-        if sender and Extra.DISCARDS in sender.extras.offered:
-            asyncio.get_running_loop().call_soon(subscription.close)
-        return 0
+        if self._is_finishing and delivery.peer_id != self.peer_id:
+            return 0
+        return subscription.take(delivery)
 
     async def _deliver(self) -> None:
         self.gatherer.flush()
@@ -164,6 +164,7 @@ class Node:
         await self._runtime.engine.drained()
 
     async def _close(self) -> None:
+        self.stop_intake()
         self.gatherer.flush()
         self._open = False
         self._discovery.finished = True

@@ -1,17 +1,18 @@
 """A closing embedded node lets its callbacks finish, and acknowledges no sample that they will not get."""
 
 import asyncio
+from contextlib import suppress
 
 import pytest
 
-from forebay.client.conduit import ConduitNodeSettings, Node
+from forebay.client.conduit import ConduitNodeSettings, Node, SamplesLostError
 from forebay.client.conduit import node as node_module
 from forebay.protocols.conduit.wire.extras import Extra
 from forebay.runtime.ending import UNFINISHED
 from integration.conduit.service.waiting import numbered
 from support.common.eventually import eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.quick
 
 URI = "/edge/oven/set"
 
@@ -20,6 +21,7 @@ def device(*peers, close_timeout=60, **settings):
     return Node(ConduitNodeSettings("udp/127.0.0.1:0", peers=peers, close_timeout=close_timeout, **settings))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reports_discards", [True, False])
 async def test_each_delivered_command_is_handled_in_one_of_the_runs(outside, monkeypatch, reports_discards):
     if not reports_discards:
@@ -36,6 +38,34 @@ async def test_each_delivered_command_is_handled_in_one_of_the_runs(outside, mon
             node.subscribe(URI, obey)
             await eventually(is_done)
     assert list(dict.fromkeys(handled)) == numbered(40)
+
+
+@pytest.mark.parametrize("has_succeeded", [True, False])
+async def test_sender_learns_that_a_closing_device_has_not_taken_its_commands(outside, has_succeeded):
+    office, handled = await outside(), []
+    publisher = office.publisher(URI)
+    is_leaving = asyncio.Event()
+
+    async def obey(delivery):
+        handled.extend(delivery.payloads)
+        # After an error, the callback is cancelled instead.
+        with suppress(asyncio.CancelledError):
+            await (is_leaving if has_succeeded else asyncio.Event()).wait()
+        await publisher.write(numbered(5))
+        await asyncio.sleep(0.1)  # Time for a wrong acknowledgement.
+
+    with suppress(RuntimeError):
+        async with device(f"udp/127.0.0.1:{office.address[1]}") as node:
+            node.subscribe(URI, obey)
+            await publisher.deliver([b"calibrate"])
+            await node.drained()
+            await eventually(lambda: handled)
+            is_leaving.set()
+            if not has_succeeded:
+                raise RuntimeError("the program's own error")
+    with pytest.raises(SamplesLostError):
+        await office.drained()
+    assert (handled, publisher.lost_samples, publisher.unmatched) == ([b"calibrate"], 5, 0)
 
 
 async def test_callback_gets_what_another_writes_while_the_node_closes():
