@@ -50,6 +50,9 @@ class ScriptedStore(StoreServiceServicer):
         self.consumers = set()
         """The response queue of each open Consume stream."""
 
+    def other_services(self):
+        return []
+
     async def Publish(self, requests, context):  # noqa: N802
         yield pb.PublishResponse()
         stream = None
@@ -181,6 +184,7 @@ async def serving(store, address="127.0.0.1:0") -> AsyncIterator[int]:
     """Serve for the duration of the block, and yield the port."""
     server = grpc.aio.server(options=[("grpc.so_reuseport", 0)])
     add_StoreServiceServicer_to_server(store, server)
+    server.add_generic_rpc_handlers(store.other_services())
     port = server.add_insecure_port(address)
     await server.start()
     try:

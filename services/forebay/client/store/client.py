@@ -14,9 +14,9 @@ from forebay.client.errors import ProtocolError
 from forebay.client.failures import explain
 from forebay.client.secret import choose_host, read_secret
 from forebay.client.settings import ConsumeSettings, PublishSettings
+from forebay.client.store.call_guard import PrimaryReplacedError
 from forebay.client.store.consumer import Consumer, finish_settlements
 from forebay.client.store.delivery import Delivery
-from forebay.client.store.failover_guard import PrimaryReplacedError
 from forebay.client.store.messages import check_messages, make_reply, serialize, serialized_chunks
 from forebay.client.store.messages import make_message as make_message
 from forebay.client.store.primary_discovery import PrimaryRoute, cut_off
@@ -90,6 +90,8 @@ class Store(TopologyCalls, Closing):
         self._requesters: dict[str, Requester] = {}
         """One for each virtual host, by the name of `DIRECT_REPLY_TO` there."""
         self._has_chosen_host = False
+        self._has_succeeded = False
+        """True while the successful end of an `async with` block is closing the client."""
 
     @classmethod
     def connect(
@@ -167,15 +169,23 @@ class Store(TopologyCalls, Closing):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
+        # `close` hands the work over, so that the `close` of a subclass can still use its publishers before that.
+        self._has_succeeded = is_successful(error)
         try:
-            if is_successful(error):
-                await asyncio.sleep(0)  # A task that was just created for `publish` has yet to submit its message.
-                await asyncio.gather(*[each._hand_over() for each in self._publishers if each._is_usable()])
-        finally:
             await self.close()
+        finally:
+            self._has_succeeded = False
 
     async def close(self) -> None:
         """Close all calls and connections. Messages that `publish` has not sent yet are discarded."""
+        try:
+            if self._has_succeeded:
+                await asyncio.sleep(0)  # A task that was just created for `publish` has yet to submit its message.
+                await asyncio.gather(*[each._hand_over() for each in self._publishers if each._is_usable()])
+        finally:
+            await self._close_connections()
+
+    async def _close_connections(self) -> None:
         if self._publisher and self._publisher._is_usable():
             await self._publisher.close()
         for requester in list(self._requesters.values()):

@@ -27,6 +27,7 @@ from forebay.client.handshake import handshake
 from forebay.client.request_writer import RequestWriter
 from forebay.client.resending import may_be_cut
 from forebay.client.retrying import StreamRetry
+from forebay.client.running_loop import is_on_running_loop
 from forebay.client.settings import ConsumeSettings
 from forebay.client.store.delivery import Delivery, SettlementBuffer
 from forebay.client.store.jobs import JobTracker
@@ -578,7 +579,8 @@ async def finish_settlements(consumers: Iterable[Consumer]) -> None:
     with suppress(TimeoutError):
         async with asyncio.timeout(CLOSE_SECONDS):
             for consumer in consumers:
-                await consumer._wait_until_answered()
+                if consumer._running and is_on_running_loop(consumer._running):
+                    await consumer._wait_until_answered()
 
 
 Consumption = Consumer

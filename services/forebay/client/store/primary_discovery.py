@@ -11,8 +11,9 @@ import grpc
 from grpc.aio import AioRpcError
 
 from forebay.client.errors import ClosedError
+from forebay.client.running_loop import abandon, is_on_running_loop
+from forebay.client.store.call_guard import CallGuard, R, Stream
 from forebay.client.store.direct_link import DirectLink
-from forebay.client.store.failover_guard import FailoverGuard, R, Stream
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.protocols.referrals import ACCEPTS, ADDRESS, NOT_PRIMARY, POD
@@ -64,7 +65,7 @@ class PrimaryRoute:
         self._unreachable: set[str] = set()
         """The pods to which a link has failed since the last that worked."""
         self._links: set[DirectLink] = set()
-        self._guard = FailoverGuard(channel, None if self._server_name() is None else self._connect_to_pod)
+        self._guard = CallGuard(channel, None if self._server_name() is None else self._connect_to_pod)
 
     def endpoint(self) -> Endpoint:
         """Return the endpoint for the next call. Make it inside `cut_off`: another failure may close the channel."""
@@ -102,7 +103,7 @@ class PrimaryRoute:
     def run_call(
         self, call: Callable[[StoreServiceStub], Awaitable[R]], endpoint: Endpoint, *, is_repeatable: bool
     ) -> Awaitable[R]:
-        """Make a call with one request at an endpoint; see `FailoverGuard.run_call`."""
+        """Make a call with one request at an endpoint; see `CallGuard.run_call`."""
         return self._guard.run_call(call, endpoint.stub, is_repeatable=is_repeatable)
 
     def _may_accept_referral(self) -> bool:
@@ -110,6 +111,7 @@ class PrimaryRoute:
 
     async def _run_at_primary(self, stream: Stream, pod: str, address: str) -> bool:
         """Run a stream at the pod of a referral. Returns False if that cannot be reached soon."""
+        await self._close_earlier_links()
         try:
             link = self._link_to(pod, address)
         except ForebayError:  # The certificate files are being replaced, or the address is invalid.
@@ -142,6 +144,15 @@ class PrimaryRoute:
         self._links.add(link)
         link.running.add_done_callback(lambda _: self._links.discard(link))
         return link
+
+    async def _close_earlier_links(self) -> None:
+        """Close the links of an earlier event loop, where nothing watches their mirrors any more."""
+        earlier = {link for link in self._links if not is_on_running_loop(link.running)}
+        self._links -= earlier
+        for link in earlier:
+            link.has_ended = True
+            abandon(link.running)
+            await link.channel.close()
 
     def _server_name(self) -> str | None:
         """Return the name that another pod has to prove: empty without TLS, and None if none may be used.
@@ -179,6 +190,7 @@ class PrimaryRoute:
         self._closed = True
         await self._guard.close()
         await self._forget_primary()
+        await self._close_earlier_links()
         links = list(self._links)
         for link in links:
             link.end()

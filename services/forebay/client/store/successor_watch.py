@@ -42,7 +42,7 @@ class SuccessorWatch:
         connect: Callable[[str], ClientChannel] | None,
         on_replaced: Callable[[Primary, ClientChannel], None],
     ) -> None:
-        """`connect` is as for `FailoverGuard`. `on_replaced` may take the connection to the pod that has reported."""
+        """`connect` is as for `CallGuard`. `on_replaced` may take the connection to the pod that has reported."""
         self._primary = primary
         self._bootstrap = bootstrap
         self._connect = connect

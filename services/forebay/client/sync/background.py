@@ -97,6 +97,9 @@ async def _with_timeout(call: Callable[[], Awaitable[T]], seconds: float | None,
 class SyncClient(ABC, Generic[C]):
     """Base class of the blocking clients. It creates the asyncio client on the first call, and can be pickled."""
 
+    _has_succeeded = False
+    """True while the successful end of a `with` block is closing the client."""
+
     def __init__(
         self, address: str, tls: Directory | None = None, *, timeout: Seconds | None = DEFAULT_TIMEOUT
     ) -> None:
@@ -152,17 +155,23 @@ class SyncClient(ABC, Generic[C]):
         error: BaseException | None = None,
         trace: TracebackType | None = None,
     ) -> None:
+        # `close` hands the work over, so that the `close` of a subclass can still use the client before that.
+        self._has_succeeded = is_successful(error)
         try:
-            if self._client is not None and not self._closed and is_successful(error):
-                self._closed = True
-                LOOP.run(partial(self._client.__aexit__, kind, error, trace), None)
-        finally:
             self.close()
+        finally:
+            self._has_succeeded = False
 
     def close(self) -> None:
         """Close all calls and connections."""
+        hands_over = self._has_succeeded and not self._closed
         self._closed = True
-        if self._client is not None:
+        if self._client is None:
+            return
+        try:
+            if hands_over:
+                LOOP.run(partial(self._client.__aexit__, None, None, None), None)
+        finally:
             LOOP.run(self._client.close, None)
 
     def _call(self, call: Callable[[C], Awaitable[T]]) -> T:

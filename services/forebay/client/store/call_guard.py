@@ -13,6 +13,7 @@ from typing import Any, TypeVar
 from grpc import StatusCode
 from grpc.aio import AioRpcError
 
+from forebay.client.running_loop import abandon
 from forebay.client.store.successor_watch import Primary, SuccessorWatch
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.protocols.referrals import ABOUT_POD, EPOCH, ITSELF, MIRRORS, ROLE, WATCHES
@@ -44,7 +45,7 @@ class _GuardedCall:
     reading_headers: "asyncio.Task[None] | None" = None
 
 
-class FailoverGuard:
+class CallGuard:
     """Watches the primary for as long as a stream has reached it directly, or a call may have and has no answer."""
 
     def __init__(self, bootstrap: ClientChannel, connect: Callable[[str], ClientChannel] | None) -> None:
@@ -53,6 +54,8 @@ class FailoverGuard:
         self._connect = connect
         self._latest: Primary | None = None
         self._asked_at = -inf
+        self._loop: asyncio.AbstractEventLoop | None = None
+        """The loop of the following calls and tasks."""
         self._calls: set[_GuardedCall] = set()
         self._watches: dict[Primary, asyncio.Task[None]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
@@ -62,6 +65,7 @@ class FailoverGuard:
         self, stream: Stream, stub: StoreServiceStub, metadata: Metadata = (), *, is_referred: bool = False
     ) -> None:
         """Run a stream, which fails like a lost connection if a mirror reports a successor."""
+        self._move_to_running_loop()
         guarded = _GuardedCall(asyncio.timeout(None), is_referred, None if is_referred else self._latest)
         stub = copy(stub)
         for method in STREAMING_METHODS:
@@ -77,6 +81,7 @@ class FailoverGuard:
 
         No other is interrupted, because it may already have reached that successor.
         """
+        self._move_to_running_loop()
         if monotonic() >= self._asked_at + DESCRIPTION_SECONDS:
             stub = self._asking_stub(stub)
         if not (is_repeatable and self._latest):
@@ -113,9 +118,19 @@ class FailoverGuard:
 
     async def close(self) -> None:
         """End the watches."""
+        self._move_to_running_loop()
         self._calls.clear()
         self._update_watches()
         await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    def _move_to_running_loop(self) -> None:
+        """Give up the calls and tasks of an earlier loop, because no other can interrupt or await them."""
+        loop = asyncio.get_running_loop()
+        if loop is not self._loop:
+            for task in self._tasks:
+                abandon(task)
+            self._loop = loop
+            self._calls, self._watches, self._tasks = set(), {}, set()
 
     def _open(self, guarded: _GuardedCall, method: Callable[..., Any], metadata: Metadata) -> Any:
         call = method(metadata=(*metadata, (WATCHES, "1")))
