@@ -1,6 +1,7 @@
 """Finds the pod of a ConduitNode that has a durable subscription. Each pod has its own, and knows no others.
 
 - A pod that does not answer may have the subscription, so it is not created elsewhere meanwhile.
+- Once a pod has the subscription, only those that answer promptly are considered for a copy.
 - The only pod is reached through the Service, whose address survives a restart.
 - The pods know their number better than a Secret, which may be old.
 - A client that has never reached a pod, although the Service answers, can reach only the Service, and uses that.
@@ -30,6 +31,8 @@ from forebay.runtime.grpc.status import is_from_service
 from forebay.util.library_log import LibraryLogger
 
 ANSWER_SECONDS = 5.0
+PROMPT_SECONDS = 0.25
+"""Time that the other pods get after an answer that makes theirs unnecessary."""
 SERVICE_ONLY_SECONDS = 300.0
 """Time after which a client that could reach only the Service tries the pods again."""
 
@@ -61,9 +64,17 @@ class _Answer(NamedTuple):
         return isinstance(self.error, PermissionDeniedError)
 
     @property
+    def ends_search(self) -> bool:
+        """Whether a search for a subscription can go on without the answers of the other pods."""
+        return self.is_reached and (self.has_subscription or self.is_denied)
+
+    @property
     def replicas(self) -> int:
         """The number of pods, or 0 if the answer does not tell."""
         return _replicas_in(self.error) if self.error else getattr(self.response, "replicas", 0)
+
+
+_Survey = Callable[[Sequence[ClientChannel], Question], Awaitable[list[_Answer]]]
 
 
 def stub_of(channel: ClientChannel) -> ConduitServiceStub:
@@ -91,7 +102,7 @@ class Pods:
         """Return the pods that have a subscription, those without a consumer first. If none has it, return pod 0."""
         questions = [_get(name), _acknowledge_nothing(name)]
         for question in questions if purpose is Purpose.MANAGE else reversed(questions):
-            answers = await self._ask_pods(question)
+            answers = await self._ask_pods(question, _search)
             if not answers:
                 return [self._service]
             if not any(each.is_denied for each in answers):
@@ -101,7 +112,7 @@ class Pods:
     async def subscriptions(self) -> list[pb.SubscriptionStatus] | None:
         """Return the subscriptions of all pods, sorted by name; None if the client uses only its address."""
         request = pb.ListSubscriptionsRequest()
-        answers = await self._ask_pods(lambda stub: stub.ListSubscriptions(request, timeout=ANSWER_SECONDS))
+        answers = await self._ask_pods(lambda stub: stub.ListSubscriptions(request, timeout=ANSWER_SECONDS), _ask_all)
         found: list[pb.SubscriptionStatus] = []
         holders: dict[str, list[int]] = {}
         for pod, answer in enumerate(answers):
@@ -137,7 +148,7 @@ class Pods:
         if len(holders) == 1:
             return list(holders.values())
         self._report_copies(name, list(holders))
-        copies = await _ask_all(list(holders.values()), _get(name))
+        copies = await _search(list(holders.values()), _get(name))
         copies.sort(key=lambda each: each.error is not None or each.response.subscription.consumed)
         return [each.channel for each in copies]
 
@@ -152,20 +163,20 @@ class Pods:
             remedy="delete the copies that you do not need with `kubectl forebay conduit subscriptions delete --pod`",
         )
 
-    async def _ask_pods(self, question: Question) -> list[_Answer]:
+    async def _ask_pods(self, question: Question, ask: _Survey) -> list[_Answer]:
         """Return the answer of each pod, or none if the client uses only its address."""
         if time.monotonic() < self._service_only_until:
             return []
         channels = [self._channel(address) for address in self._addresses()]
         if len(channels) == 1 and (await _ask(self._service, question)).replicas < 2:
             return []
-        answers = await _ask_all(channels, question)
+        answers = await ask(channels, question)
         if not answers or self._can_reach_pods(answers):
             return _without_removed(answers)
         if not (await _ask(self._service, question)).is_reached:
             return answers
         # The pod that has answered may have started just now.
-        answers = await _ask_all(channels, question)
+        answers = await ask(channels, question)
         if self._can_reach_pods(answers):
             return _without_removed(answers)
         remedy = "let this client reach the addresses in FOREBAY_PODS"
@@ -208,6 +219,27 @@ def _acknowledge_nothing(name: str) -> Question:
 
 async def _ask_all(channels: Sequence[ClientChannel], question: Question) -> list[_Answer]:
     return list(await asyncio.gather(*(_ask(each, question) for each in channels))) if channels else []
+
+
+async def _search(channels: Sequence[ClientChannel], question: Question) -> list[_Answer]:
+    """Like `_ask_all`, but soon after an answer that ends the search, the other pods count as unreachable."""
+    asking = [asyncio.create_task(_ask(each, question)) for each in channels]
+    pending = set(asking)
+    try:
+        while pending:
+            done, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
+            if pending and any(each.result().ends_search for each in done):
+                _, pending = await asyncio.wait(pending, timeout=PROMPT_SECONDS)
+                break
+    finally:
+        for task in asking:
+            task.cancel()
+        await asyncio.gather(*asking, return_exceptions=True)
+    late = UnavailableError("another pod has answered sooner")
+    return [
+        _Answer(channel, error=late, is_reached=False) if task in pending else task.result()
+        for channel, task in zip(channels, asking, strict=True)
+    ]
 
 
 async def _ask(channel: ClientChannel, question: Question) -> _Answer:

@@ -32,6 +32,7 @@ def secret(tmp_path):
 @pytest.fixture
 async def pods(valkey, make_node, tmp_path, secret, monkeypatch):
     monkeypatch.setattr(pods_module, "ANSWER_SECONDS", 60)
+    monkeypatch.setattr(pods_module, "PROMPT_SECONDS", 60)
     authority = CertificateAuthority()
     authority.write(secret, "app", DNSName("app"))
     server = authority.write(tmp_path / "server", "server", DNSName(NAME))
