@@ -3,4 +3,4 @@
 Add a pattern for each program that a release breaks. `compat.behavior` covers tables' columns and the chart's rights.
 """
 
-from compat.patterns import consumers, others, publishers, router_endings  # noqa: F401 they register their patterns
+from compat.patterns import client_endings, consumers, others, publishers, router_endings  # noqa: F401 they register their patterns
