@@ -105,6 +105,18 @@ test-quick: venv ## Run only the quick tests in the files of one area, such as A
 test-unit: venv ## Run only the quick unit tests
 	$(QUICK_TESTS) tests/unit
 
+CHANGES = PYTHONPATH="$(CURDIR)/tests" $(BIN)/python -m support.changes
+
+.PHONY: test-changed
+test-changed: venv ## Run the quick and then the slow tests that the changes since their last pass can affect; TIER=quick stops after the first
+	@$(if $(filter slow,$(TIER)),,FEW_EXAMPLES=1 $(CHANGES).run_changed quick --workers $(QUICK_WORKERS))
+	@$(if $(filter quick,$(TIER)),,$(CHANGES).run_changed $(or $(TIER),slow) --workers $(ALL_WORKERS))
+
+.PHONY: mutate
+mutate: venv ## Try COUNT (40) wrong changes of the lines in PATHS that differ from BASE (the last release) against the quick tests
+	@FEW_EXAMPLES=1 $(CHANGES).mutate --base '$(or $(BASE),$(LAST_RELEASE))' --count '$(or $(COUNT),40)' \
+		--seed "$(or $(SAMPLE),$$(git rev-parse HEAD))" --workers $(QUICK_WORKERS) $(PATHS)
+
 .PHONY: test-all
 test-all: venv ## Run the slow tests and those against external programs too (SCALE=10 for the full sizes)
 	$(ALL_TESTS)

@@ -1,0 +1,22 @@
+"""`make test-changed`: runs the tests of a tier that have not passed since a change that can affect them."""
+
+import argparse
+import sys
+
+from support.changes.checkout import Checkout
+from support.changes.reach_map import TIERS, run_outdated_tests
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("tier", choices=TIERS)
+    parser.add_argument("--workers", default="0")
+    options = parser.parse_args()
+    run_outdated_tests(Checkout(), options.tier, ["--numprocesses", options.workers], {})
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except KeyboardInterrupt:
+        sys.exit("Interrupted. The next run continues from here.")
