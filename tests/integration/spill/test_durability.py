@@ -6,11 +6,12 @@ import pytest
 from redis.exceptions import ResponseError
 
 from forebay.spill import DeadLetter, Kind, Row, SpillFullError, SpillUnavailableError
-from forebay.spill.redis import aof_sync, scripts
+from forebay.spill.redis import aof_sync, scripts, server_watch, session
 from forebay.spill.redis.connection import PipelinedConnection
 from integration.spill.conftest import connect, contents
 from support.common.eventually import eventually
 from support.peers.valkey import run_valkey
+from support.spill.acl import documented_user
 
 pytestmark = pytest.mark.quick
 
@@ -126,3 +127,17 @@ async def test_append_that_fills_redis_reports_the_stored_part_and_waits_for_its
     stored = [entry[0] for entry in (await contents(spool))[Kind.BACKLOG]]
     assert stored == list(range(full.value.appended))
     assert stored
+
+
+async def test_user_who_cannot_read_settings_is_warned_while_syncs_are_slow(valkey, monkeypatch):
+    monkeypatch.setattr(server_watch, "PROBE_INTERVAL", 0.01)
+    async with connect(await documented_user(valkey, "service"), durability="always", is_service=True) as spill:
+        spool = spill.spool("peer")
+        await spool.load()
+        monkeypatch.setattr(session, "SLOW_SYNC_SECONDS", 0)
+        for _ in range(3):
+            await spool.append(Kind.BACKLOG, [b"slow"])
+        await eventually(lambda: "SpillSyncSlow" in spill.warnings)
+        monkeypatch.setattr(session, "SLOW_SYNC_SECONDS", 600)
+        await spool.append(Kind.BACKLOG, [b"quick"])
+        await eventually(lambda: not spill.warnings)

@@ -1,0 +1,487 @@
+"""A service's client while a Sentinel deployment changes. Redis is a fake, and a write registers an owner."""
+
+import asyncio
+import time
+from contextlib import asynccontextmanager, suppress
+from uuid import uuid4
+
+import pytest
+
+from forebay.spill import Spill, SpillCheckError, SpillFullError, SpillSettings, SpillUnavailableError
+from support.common.virtual_time import on_virtual_time
+
+REFRESH_SECONDS = 8
+"""Enough for the warnings to follow a change."""
+NO_DELAY = 0.02
+"""More than the round trips of one write."""
+
+
+@asynccontextmanager
+async def connect(url, *, ready=True, is_service=True, **settings):
+    spill = Spill(SpillSettings(url, reconnect_max=0.2, is_service=is_service, **settings), "outfeed", "uid")
+    try:
+        if ready:
+            await spill.ready()
+        yield spill
+    finally:
+        await spill.close()
+
+
+async def write(spill):
+    """Return the name of a confirmed write."""
+    name = uuid4().hex
+    await spill.register(name)
+    return name
+
+
+async def write_for(spill, seconds, every=0.1):
+    """Write as a service does, which goes on after an error. Return the names of the confirmed writes."""
+    confirmed, end = set(), time.monotonic() + seconds
+    while time.monotonic() < end:
+        with suppress(SpillUnavailableError):
+            confirmed.add(await write(spill))
+        await asyncio.sleep(every)
+    return confirmed
+
+
+async def durations(spill, writes, every=0.0):
+    found = []
+    for _ in range(writes):
+        began = time.monotonic()
+        await write(spill)
+        found.append(time.monotonic() - began)
+        await asyncio.sleep(every)
+    return found
+
+
+async def risk(spill):
+    await asyncio.sleep(REFRESH_SECONDS)
+    return spill.warnings.get("SpillFailoverUnsafe", "")
+
+
+async def assert_failover_loses_nothing(redis, spill):
+    writing = asyncio.create_task(write_for(spill, 4, every=0.05))
+    await asyncio.sleep(0.5)
+    redis.begin_failover()
+    await asyncio.sleep(0.1)
+    redis.promote()
+    await asyncio.sleep(2)
+    redis.finish_failover()
+    assert await writing <= redis.successor.written
+    assert await write(spill) in redis.successor.written
+
+
+@pytest.mark.parametrize("listed", [3, 2], ids=["all Sentinels are listed", "the leader is not"])
+@on_virtual_time
+async def test_planned_failover_loses_no_confirmed_write(redis, listed):
+    async with connect(redis.url(redis.sentinels[:listed])) as spill:
+        await assert_failover_loses_nothing(redis, spill)
+
+
+@pytest.mark.parametrize("command", ["WAIT", "GET-MASTER-ADDR-BY-NAME"])
+@pytest.mark.parametrize("is_revoked", [False, True], ids=["never granted", "revoked"])
+@on_virtual_time
+async def test_planned_failover_loses_no_write_of_a_restricted_user(redis, command, is_revoked):
+    async with connect(redis.url(), ready=is_revoked) as spill:
+        for server in redis.servers:
+            server.denied = {command}
+        await spill.ready()
+        await assert_failover_loses_nothing(redis, spill)
+
+
+@on_virtual_time
+async def test_planned_failover_loses_no_write_if_the_replicas_have_just_returned(redis):
+    for replica in redis.replicas:
+        replica.stop()
+    async with connect(redis.url()) as spill:
+        for replica in redis.replicas:
+            replica.is_running = True
+        await assert_failover_loses_nothing(redis, spill)
+
+
+@on_virtual_time
+async def test_leader_that_was_silent_is_asked_before_a_replica_is_skipped(redis):
+    async with connect(redis.url(), is_service=False) as spill:
+        redis.leader.stop()
+        await asyncio.sleep(1.3)
+        redis.leader.is_running = True
+        redis.successor.is_frozen = True
+        redis.begin_failover()
+        asyncio.get_running_loop().call_later(0.5, redis.fail_over)
+        with pytest.raises(SpillUnavailableError, match="replaced the master old:6379 with new:6379"):
+            await write(spill)
+
+
+@on_virtual_time
+async def test_idle_client_follows_a_failover_and_reports_it_for_a_while(redis):
+    async with connect(redis.url(), is_service=False) as spill:
+        assert not spill.failing_over
+        redis.fail_over()
+        await asyncio.sleep(2)
+        assert spill.failing_over
+        assert not redis.master.connections
+        assert await write(spill) in redis.successor.written
+        await asyncio.sleep(REFRESH_SECONDS)
+        assert not spill.failing_over
+
+
+@on_virtual_time
+async def test_client_does_not_return_to_the_master_of_an_outdated_sentinel(redis):
+    async with connect(redis.url()) as spill:
+        redis.promote()
+        redis.replicas[1].follow(redis.successor)
+        await write_for(spill, 2)
+        redis.leader.stop()
+        reconnects = spill.metrics.reconnects
+        confirmed = await write_for(spill, 3)
+        assert confirmed
+        assert confirmed <= redis.successor.written
+        assert spill.metrics.reconnects == reconnects
+
+
+@on_virtual_time
+async def test_write_fails_if_the_master_becomes_a_replica_before_it_is_copied(redis):
+    async with connect(redis.url(), is_service=False) as spill:
+        for replica in redis.replicas:
+            replica.lag = 0.1
+        writing = asyncio.create_task(write(spill))
+        await asyncio.sleep(0.05)
+        redis.fail_over()
+        redis.master.follow(redis.successor)
+        with pytest.raises(SpillUnavailableError, match="rejected WAIT"):
+            await writing
+        assert spill.failing_over
+        await spill.ready()
+        assert await write(spill) in redis.successor.written
+
+
+@asynccontextmanager
+async def held_write(redis):
+    """Yield a client, and its write that a failover holds because the replica to be promoted lacks it."""
+    async with connect(redis.url(), is_service=False) as spill:
+        redis.begin_failover()
+        redis.successor.is_frozen = True
+        writing = asyncio.create_task(write(spill))
+        await asyncio.sleep(2)
+        assert not writing.done()
+        assert spill.failing_over
+        yield spill, writing
+
+
+@on_virtual_time
+async def test_held_write_is_confirmed_once_the_failover_is_aborted(redis):
+    async with held_write(redis) as (spill, writing):
+        redis.abort_failover()
+        assert await writing in redis.master.written
+        assert spill.metrics.reconnects == 0
+
+
+@on_virtual_time
+async def test_held_write_delays_no_read_and_does_not_flood_the_sentinels(redis):
+    async with held_write(redis) as (spill, writing):
+        assert await asyncio.wait_for(spill.owners(), NO_DELAY)
+        assert redis.leader.calls["SENTINEL"] < 100
+        redis.abort_failover()
+        await writing
+
+
+@on_virtual_time
+async def test_held_write_fails_if_the_failover_does_not_end(redis):
+    async with held_write(redis) as (_, writing):
+        with pytest.raises(SpillUnavailableError, match="are replacing the master old:6379"):
+            await asyncio.wait_for(writing, 15)
+
+
+@on_virtual_time
+async def test_held_write_fails_when_the_client_closes(redis):
+    async with held_write(redis) as (_, writing):
+        pass
+    with pytest.raises(SpillUnavailableError, match="was closed"):
+        await asyncio.wait_for(writing, 1)
+
+
+@on_virtual_time
+async def test_unanswered_write_fails_when_the_client_closes(redis):
+    async with connect("redis://old") as spill:
+        redis.master.is_frozen = True
+        writing = asyncio.create_task(write(spill))
+        await asyncio.sleep(0.1)
+        assert not spill.failing_over
+    with pytest.raises(SpillUnavailableError, match="was closed"):
+        await asyncio.wait_for(writing, 1)
+
+
+@on_virtual_time
+async def test_closed_client_leaves_no_connection_or_task(redis):
+    before = asyncio.all_tasks()
+    async with connect(redis.url()):
+        redis.leader.is_frozen = True
+        await asyncio.sleep(1.5)
+        closing = time.monotonic()
+    assert time.monotonic() - closing < NO_DELAY
+    await asyncio.sleep(0)
+    assert [server.host for server in redis.servers if server.connections] == []
+    assert asyncio.all_tasks() == before
+
+
+@on_virtual_time
+async def test_writes_to_a_healthy_deployment_share_a_wait_and_ask_no_sentinel(redis):
+    async with connect(redis.url(), is_service=False) as spill:
+        await asyncio.sleep(0.1)
+        waits, questions = redis.master.calls["WAIT"], redis.leader.calls["SENTINEL"]
+        await asyncio.gather(*(write(spill) for _ in range(20)))
+        assert (redis.master.calls["WAIT"], redis.leader.calls["SENTINEL"]) == (waits + 1, questions)
+
+
+@pytest.mark.parametrize(("listed", "seconds"), [(3, 1), (2, 4)], ids=["all Sentinels are listed", "one is not"])
+@on_virtual_time
+async def test_dead_replica_delays_only_one_write(redis, listed, seconds):
+    async with connect(redis.url(redis.sentinels[:listed]), is_service=False) as spill:
+        redis.successor.stop()
+        first, *others = await durations(spill, 20)
+        assert first < seconds
+        assert max(others) < NO_DELAY
+        assert redis.sentinels[0].calls["SENTINEL"] < 100
+
+
+@on_virtual_time
+async def test_frozen_replica_is_skipped_with_a_warning_until_it_recovers(redis):
+    async with connect(redis.url(redis.sentinels[:1])) as spill:
+        assert not await risk(spill)
+        redis.successor.is_frozen = True
+        assert sum(await durations(spill, 20, every=0.5)) < 1
+        assert "a replica of old:6379 lags" in await risk(spill)
+        redis.successor.is_frozen = False
+        redis.successor.follow(redis.master)
+        assert not await risk(spill)
+        await assert_failover_loses_nothing(redis, spill)
+
+
+@on_virtual_time
+async def test_slow_replica_is_skipped_after_a_while_and_then_tried_only_seldom(redis):
+    async with connect(redis.url(), is_service=False) as spill:
+        redis.successor.lag = 0.2
+        assert min(await durations(spill, 10)) >= 0.2
+        await durations(spill, 10)
+        later = await durations(spill, 40, every=0.3)
+        assert 0 < sum(each > NO_DELAY for each in later) <= 3
+
+
+@pytest.mark.parametrize("denied", [set(), {"TIME"}], ids=["", "without TIME"])
+@on_virtual_time
+async def test_distant_master_is_not_mistaken_for_a_slow_replica(redis, denied):
+    redis.master.round_trip = 0.3
+    redis.master.denied = denied
+    redis.successor.lag = 0.2
+    async with connect(redis.url(), is_service=False) as spill:
+        assert min(await durations(spill, 25)) >= 0.5
+
+
+@on_virtual_time
+async def test_user_without_wait_is_warned_until_it_is_granted(redis):
+    async with connect(redis.url()) as spill:
+        redis.master.denied = {"WAIT"}
+        assert "grant it +wait" in await risk(spill)
+        assert max(await durations(spill, 5)) < NO_DELAY
+        assert redis.master.calls["WAIT"] < 6
+        assert spill.metrics.reconnects == 0
+        redis.master.denied = set()
+        assert not await risk(spill)
+
+
+@pytest.mark.parametrize("silent", [1, 3])
+@on_virtual_time
+async def test_silent_sentinels_do_not_delay_each_write(redis, silent):
+    redis.successor.stop()
+    async with connect(redis.url(), is_service=False) as spill:
+        for sentinel in redis.sentinels[:silent]:
+            sentinel.is_frozen = True
+        await asyncio.sleep(0.1)
+        assert sum(await durations(spill, 20, every=0.5)) < 1.5
+
+
+@on_virtual_time
+async def test_late_or_dead_sentinels_do_not_slow_down_writes_and_are_seldom_asked(redis):
+    redis.successor.stop()
+    late, dead, _ = redis.sentinels
+    async with connect(redis.url(), is_service=False) as spill:
+        late.round_trip = 1.5
+        dead.denied = {"SENTINEL"}
+        await asyncio.sleep(0.1)
+        assert sum(await durations(spill, 50, every=0.1)) < 1.5
+        assert dead.calls["connect"] < 10
+
+
+@on_virtual_time
+async def test_client_warns_until_a_sentinel_answers_again(redis):
+    async with connect(redis.url()) as spill:
+        for sentinel in redis.sentinels:
+            sentinel.stop()
+        assert "no Sentinel answers" in await risk(spill)
+        await write(spill)
+        redis.leader.is_running = True
+        assert not await risk(spill)
+
+
+@on_virtual_time
+async def test_sentinel_with_an_older_epoch_counts_if_it_names_the_same_master(redis):
+    redis.leader.epoch = 3
+    async with connect(redis.url()) as spill:
+        redis.leader.stop()
+        assert not await risk(spill)
+
+
+@on_virtual_time
+async def test_client_of_an_encrypted_deployment_also_encrypts_its_questions_to_the_sentinels(redis):
+    redis.leader.is_master_down = True
+    async with connect(redis.url([redis.leader]).replace("redis+", "rediss+"), ready=False):
+        await asyncio.sleep(1)
+    assert redis.leader.calls["TLS"] == redis.leader.calls["connect"] == 1
+
+
+@on_virtual_time
+async def test_client_does_not_connect_to_the_old_master_during_a_failover(redis):
+    redis.promote()
+    redis.leader.denied = {"GET-MASTER-ADDR-BY-NAME"}
+    async with connect(redis.url(), ready=False) as spill:
+        await asyncio.sleep(1)
+        assert spill.problem == "the Sentinels are replacing the master old:6379"
+        redis.finish_failover()
+        await spill.ready()
+    assert not redis.master.calls
+
+
+@on_virtual_time
+async def test_client_connects_to_the_promoted_replica_before_the_failover_ends(redis):
+    redis.promote()
+    async with connect(redis.url()) as spill:
+        assert await write(spill) in redis.successor.written
+
+
+@on_virtual_time
+async def test_client_waits_for_the_only_sentinel_that_reaches_the_master(redis):
+    for sentinel in redis.sentinels[:-1]:
+        sentinel.is_master_down = True
+    redis.leader.round_trip = 0.8
+    async with connect(redis.url(), ready=False) as spill:
+        changes = []
+        spill.on_state(lambda event: changes.append(event.change.value))
+        await spill.ready()
+        assert changes == ["available"]
+
+
+@on_virtual_time
+async def test_client_does_not_wait_for_a_silent_sentinel_until_its_timeout(redis):
+    redis.leader.is_frozen = True
+    async with asyncio.timeout(5), connect(redis.url(), connect_timeout=30) as spill:
+        await write(spill)
+
+
+@on_virtual_time
+async def test_problem_says_what_is_wrong_at_each_sentinel(redis):
+    first, second, leader = redis.sentinels
+    first.service = "other"
+    second.is_master_down = True
+    leader.is_frozen = True
+    async with connect(redis.url(), ready=False) as spill:
+        await asyncio.sleep(5)
+        assert spill.problem == (
+            "no Sentinel reports an available master: "
+            "first:6379: forebay is unknown; second:6379: forebay is down; leader:6379: no answer within 4 s"
+        )
+        leader.is_frozen = False
+        leader.password = "secret"
+        await asyncio.sleep(5)
+        assert "leader:6379: Authentication required" in spill.problem
+
+
+@pytest.mark.parametrize("password", ["secret", None], ids=["that of the master", "none"])
+@on_virtual_time
+async def test_client_finds_the_password_of_the_sentinels(redis, password):
+    redis.master.password = "secret"
+    redis.leader.password = password
+    async with connect(redis.url([redis.leader], ":secret@")) as spill:
+        assert not await risk(spill)
+        assert len(redis.leader.connections) == 1
+
+
+@on_virtual_time
+async def test_client_uses_a_rotated_password_for_the_master_and_the_sentinels(redis):
+    for server in redis.servers:
+        server.password = "before"
+    async with connect(redis.url(login=":before@")) as spill:
+        for server in redis.servers:
+            server.password = "after"
+            server.disconnect_clients()
+        await asyncio.sleep(1)
+        assert "first:6379: invalid username-password pair" in spill.problem
+        spill.authenticate(redis.url(login=":after@"))
+        await spill.ready()
+        await write(spill)
+
+
+@on_virtual_time
+async def test_lost_connection_is_the_problem_until_the_client_knows_more(redis):
+    async with connect(redis.url()) as spill:
+        for sentinel in redis.sentinels:
+            sentinel.is_frozen = True
+        redis.master.stop()
+        await asyncio.sleep(0.5)
+        assert "the connection to Redis broke" in spill.problem
+
+
+@pytest.mark.parametrize(
+    ("durability", "appendfsync", "reasons"),
+    [("always", "everysec", ["SpillSyncSlow"]), ("always", "always", []), ("everysec", "everysec", [])],
+)
+@on_virtual_time
+async def test_client_warns_if_it_waits_for_a_server_that_syncs_once_a_second(redis, durability, appendfsync, reasons):
+    redis.master.appendfsync = appendfsync
+    async with connect("redis://old", durability=durability) as spill:
+        await asyncio.sleep(2)
+        assert list(spill.warnings) == reasons
+
+
+@on_virtual_time
+async def test_client_refuses_a_server_that_never_syncs_unless_that_is_hidden(redis):
+    redis.master.appendfsync = "no"
+    async with connect("redis://old", ready=False) as spill:
+        with pytest.raises(SpillCheckError, match="appendfsync"):
+            await spill.ready()
+    redis.master.denied = {"CONFIG"}
+    async with connect("redis://old") as spill:
+        await write(spill)
+
+
+@on_virtual_time
+async def test_client_reports_a_full_volume_until_the_server_can_write_again(redis):
+    async def after(**info):
+        redis.master.info |= info
+        await asyncio.sleep(2)
+        return list(spill.warnings), spill.write_problem.partition(": ")[0]
+
+    async with connect("redis://old") as spill:
+        assert await after() == ([], "")
+        assert await after(aof_last_bgrewrite_status="err") == (["SpillRewriteFailed"], "")
+        failed = await after(aof_last_write_status="err")
+        assert failed == (["SpillRewriteFailed"], "old:6379 cannot write its append-only file")
+        assert await after(aof_last_write_status="ok", aof_last_bgrewrite_status="ok") == ([], "")
+
+
+@on_virtual_time
+async def test_refusal_is_reported_while_redis_is_full_or_keeps_refusing_larger_writes(redis):
+    async def refuse():
+        spill.refused(SpillFullError("refused"))
+        await asyncio.sleep(0.7)
+
+    async with connect("redis://old") as spill:
+        spill.spool("peer")
+        redis.master.is_frozen = True
+        await refuse()
+        await asyncio.sleep(2)
+        assert (spill.full, spill.write_problem) == (True, "refused")
+        redis.master.is_frozen = False
+        await refuse()
+        assert (spill.full, spill.write_problem) == (False, "refused")
+        await asyncio.sleep(1)
+        assert spill.write_problem == ""
