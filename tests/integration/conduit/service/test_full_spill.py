@@ -10,12 +10,12 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.spill import SpillUnavailableError, Timetable
 from forebay.spill.pump import RETRY_DELAY
 from support.common.eventually import eventually
-from support.conduit.readings import pack_node
+from support.conduit.readings import consume, pack_node, readings
 
 URI = "/plant/camera"
 SIZE = 10_000
 BUFFERED = BUFFER_BYTES // SIZE
-pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("long_redis_timeouts")]
+pytestmark = pytest.mark.usefixtures("long_redis_timeouts")
 
 
 @pytest.fixture
@@ -137,7 +137,35 @@ async def test_disturbed_replacement_is_no_loss_of_data(press, client, publish, 
     assert await press.metric("forebay_spill_losses_total") == 0
 
 
-@pytest.mark.parametrize("limit", [{"max_samples": 100}, {"max_bytes": 100 * SIZE}, {"max_stored_bytes": 100 * SIZE}])
+@pytest.mark.quick
+async def test_replacement_of_packed_samples_is_no_loss_of_data(press, client, attach, valkey, monkeypatch):
+    monkeypatch.setattr("forebay.conduit.durable.subscription.BUFFER_SAMPLES", 20)
+    monkeypatch.setattr("forebay.conduit.durable.subscription.RETRY_DELAY", 0.01)
+    publisher = await (await attach(press)).publisher(URI)
+    subscription = press.service.node.durable.get("archive")
+    for first in range(0, 200, 20):
+        await publisher.deliver(readings(20, first), durable=True)
+    assert not (await pack_node(press, valkey.url)).skipped
+    await fill(valkey)
+    for first in range(200, 240, 5):
+        await publisher.deliver(readings(5, first), durable=True)
+    await eventually(lambda: subscription.log.state.dropped)
+    await valkey.command("CONFIG", "SET", "maxmemory", 0)
+    await eventually(lambda: not subscription.obstacle)
+    dropped = (await client.subscription("archive")).dropped
+    assert await consume(client, 240 - dropped) == readings(240)[dropped:]
+    assert (await client.subscription("archive")).stored_bytes == 0
+    assert await press.metric("forebay_spill_losses_total") == 0
+
+
+@pytest.mark.parametrize(
+    "limit",
+    [
+        {"max_samples": 100},
+        {"max_bytes": 100 * SIZE},
+        pytest.param({"max_stored_bytes": 100 * SIZE}, marks=pytest.mark.quick),
+    ],
+)
 async def test_subscription_warns_before_its_limit_blocks_publishers(press, client, publish, limit):
     await client.create_subscription("archive", URI, overflow=pb.OVERFLOW_BLOCK, **limit)
     await publish(0, 60)

@@ -14,8 +14,6 @@ from support.common.eventually import eventually
 from support.common.harness import NAMESPACE
 from support.spill.damage import on_keys
 
-pytestmark = pytest.mark.slow
-
 URI = "/plant/press/force"
 SMALL = [{"window": {"samples": 8}}]
 EDGE = {"queue_samples": 4, "conduits": (ConduitSettings(window_samples=8),)}
@@ -212,6 +210,7 @@ async def test_spill_data_loss_is_reported_without_subscribers_and_the_rest_deli
     assert await collect((await outside(press.locator)).subscribe(URI), 5) == numbered(5, 15)
 
 
+@pytest.mark.quick
 async def test_samples_of_a_conduit_that_is_no_longer_configured_are_retained(make_node, valkey):
     press = await with_leftovers(make_node, valkey, conduit=3)
     await eventually(lambda: degraded(press, "SpoolDetached"))

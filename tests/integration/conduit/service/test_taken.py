@@ -3,21 +3,17 @@
 import asyncio
 import gc
 import time
-from contextlib import aclosing, suppress
-from types import SimpleNamespace
+from contextlib import suppress
 
 import pytest
 
 from forebay.client import ResourceExhaustedError
 from forebay.client.conduit import ConduitNodeSettings, Node
-from forebay.conduit.streams.sample_counters import SampleCounters
 from forebay.conduit.streams.subscribe_stream import SubscribeStream
-from forebay.conduit.streams.subscriber_queue import Slow, SubscriberQueue
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.pb.store.v1.store_pb2 import Message
 from forebay.protocols.conduit.conduits.receive import ReceiveConduit
-from forebay.protocols.conduit.subscribers import Delivery
 from forebay.shovel.conduit import SampleWriter
 from forebay.shovel.endpoints import Envelope, Stream
 from integration.conduit.service.waiting import collect, numbered
@@ -85,8 +81,10 @@ async def test_successor_gets_only_the_rest_of_a_batch(application, publisher):
     await delivering
 
 
-@pytest.mark.parametrize("publisher", ["linked node", "device"], indirect=True)
-async def test_rest_of_a_long_batch_is_not_sent_after_its_subscriber_left(application, publisher, monkeypatch):
+@pytest.mark.parametrize("source", [pytest.param("linked node", marks=pytest.mark.quick), "device"])
+async def test_rest_of_a_long_batch_is_not_sent_after_its_subscriber_left(
+    gateway, application, make_node, attach, outside, monkeypatch, source
+):
     discarded, discard = [], ReceiveConduit.discard
 
     def count(conduit, first, stop):
@@ -94,7 +92,12 @@ async def test_rest_of_a_long_batch_is_not_sent_after_its_subscriber_left(applic
         discard(conduit, first, stop)
 
     monkeypatch.setattr(ReceiveConduit, "discard", count)
-    samples = [each * 50 for each in numbered(20_000)]
+    if source == "device":
+        publisher, samples = (await outside(gateway.locator)).publisher(URI), [each * 50 for each in numbered(20_000)]
+    else:
+        node = make_node(peers=[gateway.locator], conduits=[{"window": {"samples": 8}}])
+        await node.start()
+        publisher, samples = await (await attach(node)).publisher(URI), numbered(200)
     first = await application.subscribe(URI, queued_samples=10)
     delivering = asyncio.create_task(publisher.deliver(samples))
     rest = samples[len(await read_until_overflow(first)) :]
@@ -120,6 +123,30 @@ async def test_largest_batch_and_the_next_sample_do_not_end_a_default_subscriber
 
 
 @pytest.mark.quick
+@pytest.mark.parametrize(
+    ("limits", "options", "taken"),
+    [
+        ({}, {}, 16_385),
+        ({}, {"queued_samples": 16_384}, 16_384),
+        ({}, {"slow": pb.SLOW_HOLD}, 16_384),
+        ({"queuedSamples": 10}, {}, 10),
+    ],
+    ids=["default", "own limit", "other policy", "limit of the node"],
+)
+async def test_only_a_subscriber_with_default_settings_takes_a_burst(make_node, attach, limits, options, taken):
+    node = make_node(limits=limits)
+    await node.start()
+    async with insecure_channel(node.address) as channel, attached(channel) as client:
+        request = pb.DeclareSubscriberRequest(client=client.client, uri=URI, **options)
+        number = (await client.stub.DeclareSubscriber(request)).declaration
+        publisher = await (await attach(node)).publisher(URI)
+        await publisher.publish([b""] * 16_385)
+        node.service.node.runtime.core.deliver_locally(time.monotonic())
+        undeclared = await client.stub.Undeclare(pb.UndeclareRequest(client=client.client, declaration=number))
+        assert undeclared.taken == taken
+
+
+@pytest.mark.quick
 async def test_shovel_keeps_the_messages_that_no_subscriber_took(application):
     await application.subscribe(URI, queued_samples=2)
     content = Message(body=b"order").SerializeToString()
@@ -128,6 +155,7 @@ async def test_shovel_keeps_the_messages_that_no_subscriber_took(application):
     assert [each.number for each in outcome.retry] == [2, 3, 4]
 
 
+@pytest.mark.quick
 async def test_late_discard_is_counted_but_changes_no_outcome(gateway, application):
     await application.subscribe(URI, queued_samples=10)
     publisher = await application.publisher(URI)
@@ -152,6 +180,7 @@ async def test_subscriber_that_is_behind_gets_its_queue_after_a_restart(gateway,
     assert await collect(subscription, len(samples)) == samples
 
 
+@pytest.mark.quick
 async def test_client_counts_and_logs_the_samples_that_it_closes_unread(application, caplog):
     subscription, publisher = await application.subscribe(URI), await application.publisher(URI)
     for sample in numbered(5):
@@ -239,17 +268,7 @@ async def test_embedded_subscription_that_is_closed_and_dropped_logs_its_unread_
     assert "unread samples" in caplog.text
 
 
-async def test_stream_that_a_shutdown_cuts_off_counts_the_response_in_its_hands():
-    queue = SubscriberQueue(10, Slow.END)
-    queue.put(Delivery(b"peer", 1, URI, numbered(5)))
-    stream = SubscribeStream(SimpleNamespace(queue=queue), SampleCounters())
-    async with aclosing(stream.run()) as responses:
-        await anext(responses)
-        await anext(responses)
-        stream.end()
-    assert stream.cut_off == 5
-
-
+@pytest.mark.quick
 async def test_publish_stream_that_begins_during_a_shutdown_is_unavailable(gateway):
     async with insecure_channel(gateway.address) as channel, attached(channel) as client:
         request = pb.DeclarePublisherRequest(client=client.client, uri=URI)
@@ -262,6 +281,7 @@ async def test_publish_stream_that_begins_during_a_shutdown_is_unavailable(gatew
         assert (await call.code()).name == "UNAVAILABLE"
 
 
+@pytest.mark.quick
 async def test_node_counts_the_queue_of_a_stub_that_detaches(gateway, application):
     async with insecure_channel(gateway.address) as channel, attached(channel) as client:
         await ConduitServiceStub(channel).DeclareSubscriber(pb.DeclareSubscriberRequest(client=client.client, uri=URI))

@@ -8,6 +8,7 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.declarations.queries import IncomingQuery
 from forebay.protocols.conduit.errors import SampleTooLargeError
 from forebay.runtime import NotFoundError, UnavailableError
+from support.common.fake_clock import settle
 
 MAX_PAYLOAD = 100
 FAILED = "failed"
@@ -18,7 +19,11 @@ class FakeParticipant:
 
     def __init__(self):
         self.answered = {}
+        self.sent = {}
         self.queryables = {}
+
+    def advance(self):
+        self.sent = dict(self.answered)
 
     def declare_queryable(self, uri, answer):
         self.queryables[len(self.queryables)] = answer
@@ -30,6 +35,8 @@ class FakeParticipant:
     def answer_later(self, asked, answers, now):
         if any(len(payload) > MAX_PAYLOAD for _, payload in answers):
             raise SampleTooLargeError(1000, MAX_PAYLOAD, "largest_sample")
+        for uri, _ in answers:
+            uri.encode("ascii")
         self.answered.setdefault(asked.query, []).append(list(answers))
 
     def fail_query(self, asked, now):
@@ -62,7 +69,7 @@ def participant():
 
 @pytest.fixture
 def stream(participant):
-    runtime = SimpleNamespace(participant=participant, advance=lambda: None)
+    runtime = SimpleNamespace(participant=participant, advance=participant.advance)
     return AnswerStream(runtime).open("/a")
 
 
@@ -123,3 +130,35 @@ async def test_pending_queries_fail_when_the_stream_is_undeclared(stream, partic
     stream.forget()
     assert participant.answered == {7: [FAILED], 8: [FAILED]}
     assert participant.queryables == {}
+
+
+async def test_stopping_node_fails_new_queries_and_is_busy_until_the_earlier_ones_are_answered(
+    stream, participant, running
+):
+    responses, requests = running
+    participant.ask(7)
+    stream.refuse_queries()
+    participant.ask(8)
+    assert [each.query for each in (await anext(responses)).queries] == [1]
+    await settle()
+    assert (participant.sent, stream.busy) == ({8: [FAILED]}, True)
+    requests.answer(1, ("/a", b"one"))
+    await settle()
+    assert (participant.sent[7], stream.busy) == ([[("/a", b"one")]], False)
+
+
+async def test_query_fails_if_the_client_says_that_its_handler_did(participant, running):
+    participant.ask(7)
+    running[1].queue.put_nowait(pb.AnswerRequest(answers=[pb.QueryAnswer(query=1, failed=True)]))
+    await settle()
+    assert participant.sent == {7: [FAILED]}
+
+
+async def test_answer_with_a_uri_that_cannot_be_encoded_is_reported_at_once(participant, running):
+    responses, requests = running
+    participant.ask(7)
+    await anext(responses)
+    requests.answer(1, ("/price/€", b"1"))
+    [fault] = (await anext(responses)).faults
+    assert "ASCII" in fault.problem
+    assert participant.sent == {7: [FAILED]}

@@ -38,3 +38,10 @@ def test_spilled_dropped_expired_and_refused_outcomes_are_not_merged():
         (0, 0, 3, 0, ""),
         (0, 0, 0, 1, "R"),
     ]
+
+
+def test_merged_result_has_the_position_of_its_first_sample():
+    outcomes = OutcomeBuffer()
+    for outcome in (BatchOutcome(accepted=0), BatchOutcome(accepted=2, position=7), BatchOutcome(3, position=9)):
+        outcomes.add(outcome)
+    assert [(each.position, each.accepted) for each in outcomes.take()] == [(7, 5)]

@@ -119,3 +119,24 @@ def test_burst_has_a_limit():
     queue = SubscriberQueue(10, Slow.END, burst=100)
     assert queue.put(delivery(0, 200)) == 110
     assert queue.overrun
+
+
+def test_idle_time_does_not_count_as_a_stall_and_a_stall_grants_no_further_burst():
+    now = 0.0
+    queue = SubscriberQueue(10, Slow.END, burst=100, now=lambda: now)
+    now += 60
+    assert [queue.put(delivery(0, 1)), queue.put(delivery(1, 49))] == [1, 49]
+    now += 60
+    assert [queue.put(delivery(50, 8)), queue.put(delivery(58, 8))] == [8, 2]
+
+
+def test_queue_asks_for_slower_deliveries_once_half_of_its_bytes_are_used():
+    queue = SubscriberQueue(10, Slow.END, max_bytes=100, burst=100)
+    queue.put(Delivery(b"peer", 1, "/a", [bytes(51)]))
+    assert queue.may_overflow
+
+
+def test_queue_that_has_overflowed_holds_back_no_other_subscriber():
+    queue = SubscriberQueue(2, Slow.END)
+    queue.put(delivery(0, 3))
+    assert queue.capacity([b""] * 5) == 5
