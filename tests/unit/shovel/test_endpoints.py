@@ -2,7 +2,7 @@
 
 import asyncio
 from types import SimpleNamespace
-from unittest.mock import AsyncMock
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -11,6 +11,7 @@ from forebay.client import ArticleTooLargeError, router
 from forebay.client.store.target import Route
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.host import cancel_and_wait
 from forebay.shovel import store_destination
 from forebay.shovel.conduit import SampleWriter, SubscriptionReader
 from forebay.shovel.endpoints import Envelope, Expiry, Stream
@@ -84,7 +85,7 @@ class FakeConduitPublisher(FakeService):
         result = SimpleNamespace(accepted=at if self.refusal == "window full" else len(samples), reason="", problem="")
         if self.refusal == "session lost":
             self.lost_samples += len(samples) - at
-            return result, 0
+            return result, len(samples)  # None was discarded, as far as the node knows.
         return result, at
 
 
@@ -142,6 +143,30 @@ async def test_destination_confirms_only_stored_messages_wherever_a_refusal_fall
         undeliverable = [envelope for envelope, _ in outcome.undeliverable]
         assert set(bodies(without(batch, outcome.retry + undeliverable))) <= set(service.stored)
         assert set(bodies(undeliverable)) <= ({subject} if refusal in PERMANENT[fake] else set())
+
+
+def envelopes():
+    return [
+        Envelope(pb.Message(body=body).SerializeToString(), "a", Stream("s", ordered=False), 0, 0) for body in BODIES
+    ]
+
+
+async def test_sample_that_is_too_large_is_undeliverable_and_not_retried_forever():
+    outcome = await FakeConduitPublisher("too large", BODIES[0]).writer().send(envelopes(), lambda _: None)
+    assert bodies(envelope for envelope, _ in outcome.undeliverable) == BODIES[:1]
+
+
+async def test_abandoned_send_to_a_thread_reports_only_the_handled_messages_and_sends_no_more():
+    receipts = [asyncio.Future() for _ in BODIES]
+    process, thread = Mock(attached=True), Mock(send_confirmed=Mock(side_effect=receipts))
+    writer = ThreadWriter(process, thread, RouterDestination(name="main", thread="b"))
+    sending = asyncio.create_task(writer.send(envelopes(), lambda _: None))
+    receipts[1].set_exception(router.NoReplyError("the recipient has crashed"))
+    receipts[2].set_result(None)
+    await asyncio.sleep(0)
+    await cancel_and_wait(sending)
+    assert bodies(writer.abandon()) == BODIES[2:3]
+    process.outboxes.abandon.assert_called_once()
 
 
 @pytest.mark.parametrize("count", [1, 2, 3])
