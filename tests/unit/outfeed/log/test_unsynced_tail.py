@@ -2,7 +2,8 @@
 
 import errno
 import random
-from contextlib import asynccontextmanager, suppress
+from contextlib import asynccontextmanager, closing, suppress
+from functools import partial
 from itertools import count
 from unittest.mock import patch
 
@@ -17,7 +18,7 @@ from forebay.msgstore.record import HEAD_SIZE
 from forebay.msgstore.reserve import Reserve
 from forebay.outfeed.log.feed_log import FeedLog
 from forebay.outfeed.log.unsynced_tail import restore_tail
-from support.common.power_loss import PowerLossDisk, PowerLossFile
+from support.common.power_loss import PowerLoss, PowerLossDisk, PowerLossFile
 from support.outfeed.feed_logs import SETTINGS, key, record, replayed, token
 
 SEGMENT_ENTRIES = 10
@@ -74,13 +75,13 @@ class Volume:
                 further, slot = divmod(position, SEGMENT_ENTRIES)
                 self.confirmed[number] = token(number, (segment + further << SEGMENT_BITS) + slot)
 
-    async def append_to_full_log(self, size):
+    async def append_to_full_log(self, size, error=errno.ENOSPC):
         """Another file takes the last space between the writes of the bodies and of the log."""
         append = PowerLossFile.append
 
         def refuse(file, buffers):
             if file.name.endswith(".log"):
-                raise OSError(errno.ENOSPC, "no space left")
+                raise OSError(error, "refused")
             return append(file, buffers)
 
         with patch.object(PowerLossFile, "append", refuse):
@@ -196,10 +197,42 @@ async def test_power_loss_after_a_workload_loses_no_confirmed_article(workload):
     await volume.check(volume.disk.after_power_loss())
 
 
-async def test_copy_of_a_refused_commit_is_never_restored():
+async def test_refused_commit_leaves_nothing_behind_and_loses_no_earlier_one():
     async with Volume(PowerLossDisk()).running() as volume:
         await volume.append(1)
+        await volume.append(2)
+        marker = find_marker(volume.disk.names(GUARD))
         await volume.append_to_full_log(3)
+        assert volume.store.stats.messages == 3
+        assert not any(volume.store.read(list(marker.copy_ids())))
+    await volume.check(volume.disk.after_power_loss())
+
+
+async def test_commit_that_the_store_refuses_after_writing_its_copy_is_never_restored():
+    def write_and_refuse(bodies, copy):
+        put(bodies, copy)
+        raise DiskFullError("no space left for the rest")
+
+    async with Volume(PowerLossDisk()).running() as volume:
+        await volume.append(1)
+        put = volume.store.put_blocking
+        with patch.object(volume.store, "put_blocking", write_and_refuse):
+            await volume.append(3)
+    await volume.check(volume.disk.after_power_loss())
+
+
+@pytest.mark.parametrize("failure", ["write", "sync"])
+async def test_failure_of_the_log_is_final_and_loses_no_confirmed_article(failure):
+    async with Volume(PowerLossDisk()).running() as volume:
+        await volume.append(1)
+        await volume.append(2)
+        volume.disk.sync_errors = int(failure == "sync")
+        with pytest.raises(StoreFailedError):
+            await (volume.log.flush() if failure == "sync" else volume.append_to_full_log(1, errno.EIO))
+        assert volume.store.fault.error
+        for step in (partial(volume.append, 1), volume.log.close):
+            with pytest.raises(StoreFailedError):
+                await step()
     await volume.check(volume.disk.after_power_loss())
 
 
@@ -249,6 +282,51 @@ async def test_recovery_needs_only_the_space_of_the_lost_records():
     assert len(disk.contents(segment_name(0))) < len(volume.disk.contents(segment_name(0)))
     disk.limit = volume.disk.used()
     await volume.check(disk)
+
+
+async def with_damaged_tail(damage):
+    """Return a volume whose process was killed. With `damage`, a power loss has left only parts of its tail."""
+    volume = await with_unsynced_tail()
+    content = volume.disk.contents(segment_name(0))
+    lost = volume.confirmed[2].message_id
+    if damage == "hole":
+        content[:] = content.replace(lost, bytes(len(lost)))
+    elif damage == "torn":
+        del content[content.index(lost) :]
+    if damage:
+        volume.disk.settle()
+    return volume
+
+
+@pytest.mark.parametrize("damage", [None, "torn", "hole"])
+async def test_recovered_tail_outlasts_a_power_loss(damage):
+    volume = await with_damaged_tail(damage)
+    assert await volume.check(volume.disk) == []
+    assert await volume.check(volume.disk.after_power_loss()) == []
+
+
+async def test_tail_outlasts_a_power_loss_although_its_first_recovery_was_killed_before_a_sync():
+    volume = await with_damaged_tail("hole")
+    rename = volume.disk.rename
+
+    def rename_and_die(old, new):
+        rename(old, new)
+        volume.disk.crashed = new == segment_name(0)
+
+    with patch.object(volume.disk, "rename", rename_and_die), pytest.raises(PowerLoss):
+        await volume.check(volume.disk)
+    store = MessageStore.open(volume.disk.after_kill(), SMALL_FILES, index=BufferedIndex)
+    # The guard must not be removed before the new name of the segment is durable.
+    with closing(store), patch.object(volume.disk, "unlink", side_effect=PowerLoss), pytest.raises(PowerLoss):
+        restore_tail(volume.disk, store, Reserve())
+    assert volume.confirmed[2].message_id in volume.disk.after_power_loss().contents(segment_name(0))
+
+
+async def test_log_that_was_removed_after_a_crash_is_not_restored():
+    volume = await with_unsynced_tail()
+    volume.disk.unlink(segment_name(0))
+    volume.confirmed.clear()
+    await volume.check(volume.disk)
 
 
 async def test_copy_of_a_torn_commit_restores_only_the_articles_that_have_a_body():
