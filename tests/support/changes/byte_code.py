@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from importlib.util import MAGIC_NUMBER, source_hash
 from pathlib import Path
 
-from support.changes.impact import FUNCTIONS
+from support.changes.definitions import FUNCTIONS
 
 PREFIX_VARIABLE = "PYTHONPYCACHEPREFIX"
 RUN_VARIABLE = "FOREBAY_PROBE_RUN"

@@ -5,7 +5,7 @@ import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from support.changes.impact import FUNCTIONS
+from support.changes.definitions import FUNCTIONS
 
 OPPOSITES = [(ast.Lt, ast.LtE), (ast.Gt, ast.GtE), (ast.Eq, ast.NotEq), (ast.Is, ast.IsNot), (ast.In, ast.NotIn)]
 SWAPPED = dict(OPPOSITES) | {second: first for first, second in OPPOSITES}

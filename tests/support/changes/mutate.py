@@ -13,7 +13,7 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from support.changes.checkout import Checkout, git
-from support.changes.impact import PRODUCT
+from support.changes.definitions import PRODUCT
 from support.changes.mutants import Mutant, mutants_of
 from support.changes.reach_map import Line, ReachMap, run_outdated_tests
 from support.suite.file_times import file_of

@@ -13,7 +13,8 @@ import pytest
 
 from support.changes.byte_code import ANY_FUNCTION
 from support.changes.checkout import Checkout
-from support.changes.impact import PRODUCT, Files, affected_files
+from support.changes.definitions import PRODUCT
+from support.changes.impact import Files, affected_files
 from support.changes.recorder import UNKNOWN_CODE, FileLog
 from support.suite.selection import QUICK_TIER, may_have_quick_tests
 
