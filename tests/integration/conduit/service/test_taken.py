@@ -95,7 +95,8 @@ async def test_rest_of_a_long_batch_is_not_sent_after_its_subscriber_left(
     if source == "device":
         publisher, samples = (await outside(gateway.locator)).publisher(URI), [each * 50 for each in numbered(20_000)]
     else:
-        node = make_node(peers=[gateway.locator], conduits=[{"window": {"samples": 8}}])
+        # One window must overflow the queue, however fast that is read.
+        node = make_node(peers=[gateway.locator], conduits=[{"window": {"samples": 32}}])
         await node.start()
         publisher, samples = await (await attach(node)).publisher(URI), numbered(200)
     first = await application.subscribe(URI, queued_samples=10)

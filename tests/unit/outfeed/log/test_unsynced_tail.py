@@ -299,9 +299,10 @@ async def with_damaged_tail(damage):
 
 
 @pytest.mark.parametrize("damage", [None, "torn", "hole"])
-async def test_recovered_tail_outlasts_a_power_loss(damage):
+async def test_restored_tail_outlasts_a_power_loss_before_the_log_is_opened(damage):
     volume = await with_damaged_tail(damage)
-    assert await volume.check(volume.disk) == []
+    with closing(MessageStore.open(volume.disk, SMALL_FILES, index=BufferedIndex)) as store:
+        restore_tail(volume.disk, store, Reserve())
     assert await volume.check(volume.disk.after_power_loss()) == []
 
 
