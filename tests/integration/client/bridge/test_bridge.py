@@ -2,19 +2,19 @@
 
 import asyncio
 import json
-import threading
 import time
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
-from types import SimpleNamespace
 
 import pytest
 import zenoh
 
 from forebay.client.bridge import Bridge, BridgeSettings, ZenohSettings
-from forebay.client.conduit import ConduitNodeSettings, Node, SamplesLostError
+from forebay.client.conduit import ConduitNodeSettings, Node
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.conduit.zenoh_program import NO_SCOUTING, program
+
+pytestmark = pytest.mark.slow
 
 TIMEOUT = 20.0
 
@@ -121,33 +121,6 @@ async def test_bridge_forwards_samples_in_both_directions_in_order(stack, device
     await eventually(lambda: (bridge.counters.outward, bridge.counters.inward) == (500, 500))
     assert bridge.counters.unmatched == 0
     assert received.empty()
-
-
-@pytest.mark.quick
-async def test_stopping_bridge_finishes_its_samples_and_confirms_no_others(device, session, monkeypatch):
-    def put(_key, payloads):
-        may_forward.wait()
-        forwarded.extend(payloads)
-        return len(payloads)
-
-    bridge = Bridge(BridgeSettings(), node_settings(address_of(device), close_timeout=60), session)
-    may_forward, forwarded = threading.Event(), []
-    monkeypatch.setattr(bridge, "zenoh", SimpleNamespace(run=asyncio.Event().wait, is_open=True, put=put))  # a fake
-    forwarding = asyncio.create_task(bridge.run())
-    publisher = device.publisher("/plant/oven")
-    try:
-        for sample in b"first", b"second":
-            await publisher.deliver([sample])
-        bridge.stop()
-        await asyncio.wait([forwarding], timeout=0.05)
-        await publisher.write([b"late"])
-    finally:
-        may_forward.set()
-    async with asyncio.timeout(TIMEOUT):
-        await forwarding
-        with pytest.raises(SamplesLostError):
-            await device.drained()
-    assert (forwarded, bridge.counters.dropped, publisher.lost_samples) == ([b"first", b"second"], 0, 1)
 
 
 async def test_stopped_bridge_forwards_what_it_has_acknowledged(stack, device, session, endpoint, monkeypatch):

@@ -10,8 +10,6 @@ from forebay.runtime import InvalidArgumentError, ResourceExhaustedError
 from integration.conduit.service.waiting import wait_for_peers
 from support.common.eventually import eventually
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 async def node_pair(make_node):
@@ -32,6 +30,7 @@ async def run_query(server, uri, deadline=20.0):
     return sorted(replies), list(responses[-1].unanswered)
 
 
+@pytest.mark.quick
 async def test_attached_clients_answer_queries_from_peers(node_pair, attach):
     press, oven = node_pair
     one, other = await attach(press), await attach(press)
@@ -57,6 +56,7 @@ async def test_attached_clients_answer_queries_from_peers(node_pair, attach):
     assert await run_query(oven, "/other") == ([], [])
 
 
+@pytest.mark.quick
 async def test_query_is_unanswered_when_the_handler_fails_or_detaches(node_pair, attach):
     press, oven = node_pair
     attached = await attach(press)
@@ -80,7 +80,7 @@ async def test_query_is_unanswered_when_the_handler_fails_or_detaches(node_pair,
     await eventually(lambda: attachments.usage(Quota.RESOURCES) == 1)
 
 
-@pytest.mark.parametrize(("uri", "size"), [("/large", 8 << 20), ("/price/€", 1)])
+@pytest.mark.parametrize(("uri", "size"), [("/large", 8 << 20), pytest.param("/price/€", 1, marks=pytest.mark.quick)])
 async def test_answer_that_cannot_be_sent_is_logged_and_unanswered(node_pair, attach, caplog, uri, size):
     press, oven = node_pair
 

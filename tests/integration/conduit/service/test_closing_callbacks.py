@@ -91,3 +91,68 @@ async def test_callback_that_outlasts_the_timeout_is_cancelled_and_logged(caplog
         await started.wait()
     assert UNFINISHED in caplog.text
     assert "messages=3" in caplog.text
+
+
+@pytest.mark.parametrize("samples", [1, 5])
+async def test_callback_finishes_all_samples_although_it_fails_and_its_queue_is_small(caplog, samples):
+    async def obey(delivery):
+        await asyncio.sleep(0.02)
+        handled.extend(delivery.payloads)
+        raise RuntimeError("out of order")
+
+    handled = []
+    async with device(queue_samples=2) as node:
+        node.subscribe(URI, obey)
+        publisher = node.publisher(URI)
+        for sample in numbered(samples):
+            await publisher.write([sample])
+    assert handled == numbered(samples)
+    assert "subscriber failed" in caplog.text
+    assert UNFINISHED not in caplog.text
+
+
+async def test_peer_gets_what_a_callback_writes_while_its_node_closes(outside):
+    async def obey(_delivery):
+        await is_leaving.wait()
+        await asyncio.sleep(0.02)
+        await results.write(samples)
+
+    office, is_leaving = await outside(), asyncio.Event()
+    subscription = office.subscribe("/results")
+    samples = numbered(5)
+    async with device(f"udp/127.0.0.1:{office.address[1]}") as node:
+        node.subscribe(URI, obey)
+        results = node.publisher("/results")
+        await node.until(lambda: results.matched)
+        await node.publisher(URI).write([b"command"])
+        is_leaving.set()
+    assert (subscription.unread, node.lost_samples) == (len(samples), 0)
+
+
+async def test_error_cancels_the_callbacks_before_the_block_ends():
+    async def hang(_delivery):
+        try:
+            started.set()
+            await asyncio.Event().wait()
+        finally:
+            await asyncio.sleep(0.01)
+            ended.set()
+
+    started, ended = asyncio.Event(), asyncio.Event()
+    with suppress(RuntimeError):
+        async with device(close_timeout=600) as node:
+            node.subscribe(URI, hang)
+            await node.publisher(URI).write([b"command"])
+            await started.wait()
+            raise RuntimeError("the program's own error")
+    assert ended.is_set()
+
+
+async def test_cancelled_node_leaves_its_own_last_samples_in_their_subscription():
+    with suppress(asyncio.CancelledError):
+        async with device() as node:
+            subscription, publisher = node.subscribe(URI), node.publisher(URI)
+            for sample in numbered(5):
+                await publisher.write([sample])
+            raise asyncio.CancelledError
+    assert [sample async for delivery in subscription for sample in delivery.payloads] == numbered(5)

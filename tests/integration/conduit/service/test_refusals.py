@@ -7,7 +7,7 @@ from forebay.protocols.conduit.declarations.events import DeclarationChange, Dec
 from integration.conduit.service.waiting import wait_for_declaration
 from support.common.eventually import eventually
 
-pytestmark = pytest.mark.slow
+pytestmark = pytest.mark.quick
 
 
 @pytest.mark.parametrize("is_embedded", [False, True])

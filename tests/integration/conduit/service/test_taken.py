@@ -14,6 +14,7 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.pb.store.v1.store_pb2 import Message
 from forebay.protocols.conduit.conduits.receive import ReceiveConduit
+from forebay.protocols.conduit.unmatched import DISCARDED
 from forebay.shovel.conduit import SampleWriter
 from forebay.shovel.endpoints import Envelope, Stream
 from integration.conduit.service.waiting import collect, numbered
@@ -70,7 +71,9 @@ async def test_concurrent_batches_above_an_explicit_limit_complete(application, 
 
 
 @pytest.mark.parametrize(
-    "publisher", [pytest.param("same node", marks=pytest.mark.quick), "linked node", "device"], indirect=True
+    "publisher",
+    [*(pytest.param(each, marks=pytest.mark.quick) for each in ("same node", "device")), "linked node"],
+    indirect=True,
 )
 async def test_successor_gets_only_the_rest_of_a_batch(application, publisher):
     first = await application.subscribe(URI, queued_samples=10)
@@ -182,6 +185,7 @@ async def test_subscriber_that_is_behind_gets_its_queue_after_a_restart(gateway,
 
 
 @pytest.mark.quick
+@pytest.mark.quick
 async def test_client_counts_and_logs_the_samples_that_it_closes_unread(application, caplog):
     subscription, publisher = await application.subscribe(URI), await application.publisher(URI)
     for sample in numbered(5):
@@ -251,12 +255,14 @@ async def test_small_queue_does_not_get_the_whole_rest_of_a_batch_each_time(appl
     assert publisher.unmatched < 200
 
 
+@pytest.mark.quick
 async def test_embedded_node_counts_what_its_own_subscribers_have_not_taken(caplog):
     async with Node(ConduitNodeSettings(listen="udp/127.0.0.1:0", queue_samples=10)) as node:
         subscription, publisher = node.subscribe(URI), node.publisher(URI)
         await publisher.deliver(numbered(25))
     assert (subscription.unread, publisher.unmatched) == (10, 15)
     assert "unread samples" in caplog.text
+    assert DISCARDED in caplog.text
 
 
 async def test_embedded_subscription_that_is_closed_and_dropped_logs_its_unread_samples(outside, caplog):

@@ -1,0 +1,105 @@
+"""`deliver` repeats exactly the samples that may not have reached a subscriber. The node is a fake."""
+
+import asyncio
+
+import pytest
+from grpc import StatusCode
+
+from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.runtime.grpc.cancellation import failed
+from support.common.eventually import eventually
+from support.common.fake_clock import settle
+
+SAMPLES = [b"a", b"b", b"c"]
+
+
+@pytest.fixture
+async def publisher(attachment):
+    return await attachment.publisher("/a")
+
+
+async def test_nothing_is_sent_until_there_is_a_subscriber(node, publisher):
+    node.status = pb.GetPublisherResponse(matched=False)
+    delivering = asyncio.create_task(publisher.deliver(SAMPLES))
+    await eventually(lambda: node.status_calls > 2 or node.batches, every=0)
+    assert node.batches == []
+    node.status = pb.GetPublisherResponse(matched=True)
+    assert (await delivering, node.batches) == (1, [b"abc"])
+
+
+async def test_subscriber_of_a_node_that_has_restarted_since_does_not_count(node, attachment, publisher):
+    node.reports_status.clear()
+    delivering = asyncio.create_task(publisher.deliver(SAMPLES))
+    await eventually(lambda: node.status_calls, every=0)
+    await node.restart(attachment)
+    node.status = pb.GetPublisherResponse(matched=False)
+    node.reports_status.set()
+    await eventually(lambda: node.status_calls > 2 or node.batches, every=0)
+    assert node.batches == []
+    node.status = pb.GetPublisherResponse(matched=True)
+    await delivering
+
+
+@pytest.mark.parametrize(
+    ("result", "drained", "repeats", "attempts"),
+    [
+        pytest.param({"accepted": 3}, {"taken": 3}, [], 1, id="all taken"),
+        pytest.param({"accepted": 3}, {"taken": 1}, [b"b", b"c"], 2, id="the subscriber left"),
+        pytest.param({"accepted": 3}, {"taken": 3, "lost": 1}, [b"abc"], 2, id="a session ended"),
+        pytest.param({"accepted": 1, "refused": 2, "reason": "WINDOW_FULL"}, {"taken": 9}, [b"bc"], 1, id="no room"),
+        pytest.param({"accepted": 1, "expired": 2}, {"taken": 1}, [b"bc"], 2, id="expired"),
+        pytest.param({"accepted": 3}, {}, [], 1, id="node of 0.8.0"),
+        pytest.param({"accepted": 3, "unmatched": 1}, {}, [b"abc"], 2, id="unmatched at a node of 0.8.0"),
+    ],
+)
+async def test_samples_are_repeated_from_the_first_in_doubt(node, publisher, result, drained, repeats, attempts):
+    node.results.append(result)
+    node.drain_results.append(drained)
+    assert await publisher.deliver(SAMPLES) == attempts
+    assert node.batches == [b"abc", *repeats]
+
+
+@pytest.mark.parametrize(
+    ("result", "taken"), [({"refused": 3, "reason": "WINDOW_FULL"}, 0), ({"accepted": 3}, 0), ({"accepted": 3}, 1)]
+)
+async def test_failed_attempt_is_followed_by_a_pause(node, publisher, monkeypatch, result, taken):
+    monkeypatch.setattr("forebay.client.conduitservice.publisher.POLL_INTERVAL", 600)
+    node.results.append(result)
+    node.drain_results.append({"taken": taken})
+    delivering = asyncio.create_task(publisher.deliver(SAMPLES))
+    await eventually(lambda: node.drains, every=0)
+    await settle()
+    assert node.batches == [b"abc"]
+    delivering.cancel()
+
+
+@pytest.mark.parametrize("accepted", [0, 1])
+async def test_sample_that_is_too_large_ends_the_delivery_after_the_earlier_ones(node, publisher, accepted):
+    node.results += [{"accepted": accepted, "refused": 2, "reason": "SAMPLE_TOO_LARGE", "problem": "too large"}] * 2
+    assert (await publisher.attempt(SAMPLES))[1] == accepted
+    with pytest.raises(ValueError, match="too large"):
+        await publisher.deliver(SAMPLES)
+    assert len(node.drains) == 2 * accepted
+
+
+async def test_confirmation_that_times_out_is_requested_again_without_repeating_samples(node, publisher):
+    node.drain_results.append(failed("no answer", StatusCode.DEADLINE_EXCEEDED))
+    assert await publisher.deliver(SAMPLES) == 1
+    assert (node.batches, len(node.drains)) == ([b"abc"], 2)
+
+
+async def test_attempt_does_not_overtake_merged_calls(node, attachment):
+    publisher = await attachment.publisher("/a", merge=True)
+    await settle()
+    await publisher.send([b"first"])
+    await publisher.attempt([b"second"])
+    assert node.batches == [b"first", b"second"]
+
+
+async def test_each_discarded_sample_counts_once_also_across_attachments(node, attachment, publisher):
+    node.drain_results += [{"discarded": 2}, {"discarded": 2}, {"discarded": 1}]
+    await publisher.drained()
+    await publisher.drained()
+    await node.restart(attachment)
+    await publisher.drained()
+    assert publisher.unmatched == 3
