@@ -21,8 +21,6 @@ from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock
 from support.common.ports import free_port
 
-pytestmark = pytest.mark.slow
-
 QUICK = OfferSettings(batch_articles=10, backoff=BackoffSettings(0.01, 0.05), retry_timeout=20)
 
 
@@ -251,3 +249,13 @@ async def test_an_empty_offer_to_an_absent_service_is_unavailable():
     async with OutfeedClient.connect(f"127.0.0.1:{free_port()}") as client:
         with pytest.raises(UnavailableError):
             await verdicts(client.offer([], replace(QUICK, retry_timeout=0.1)))
+
+
+@pytest.mark.quick
+async def test_cancelled_offer_logs_the_articles_without_a_verdict(client, service, caplog):
+    service.open.clear()
+    offering = asyncio.create_task(verdicts(client.offer(articles(25), QUICK)))
+    await eventually(lambda: service.batches)
+    await cancel_and_wait(offering)
+    [line] = caplog.messages
+    assert "client='offer' messages=25" in line

@@ -14,8 +14,6 @@ from support.common.eventually import eventually
 from support.common.forwarder import forwarder
 from support.common.ports import free_port
 
-pytestmark = pytest.mark.slow
-
 BACKOFF = BackoffSettings(0.01, 0.05)
 PUBLISH, CONSUME = (
     PublishSettings(backoff=BACKOFF, retry_timeout=20),
@@ -71,6 +69,7 @@ async def store(standby, primary):
         yield store
 
 
+@pytest.mark.quick
 async def test_calls_and_streams_are_redirected_to_the_primary(store, standby, primary):
     assert len(await store.get("orders", 2)) == 2
     await store.publish("a", b"x")

@@ -10,6 +10,7 @@ from forebay.client import Store
 from forebay.client.store import primary_discovery
 from integration.client.scripted_pods import ScriptedPod
 from integration.client.scripted_store import serving
+from support.common.eventually import eventually
 from support.common.processes import Forked
 
 pytestmark = pytest.mark.quick
@@ -43,4 +44,6 @@ async def test_client_publishes_and_closes_on_its_second_loop(tmp_path, entry, i
         process = await asyncio.to_thread(Forked, main, tmp_path / "log")
         stack.callback(process.kill)
         assert await asyncio.to_thread(process.wait, 60) == 0, process.tail()
+        if entry == "mirror" and second_body:  # Only a watch on the second loop would notice a failover.
+            await eventually(lambda: pods["mirror"].closed_watches == 2)
     assert b"".join(primary.stored) == b"first" + second_body

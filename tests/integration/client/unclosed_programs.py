@@ -84,6 +84,7 @@ def _outlast_the_wait(exporter, settle):
         is_cleaning_up.set()
         time.sleep(CLEANUP_SECONDS)
 
+    worker_module.RESUME_SECONDS = CLEANUP_SECONDS / 2
     is_cleaning_up = threading.Event()
     exporter.start(handle)
     atexit.register(clean_up)

@@ -238,3 +238,33 @@ def test_late_acknowledgement_leaves_the_job_that_has_its_number_in_the_next_str
     assert streams.deliver(position=2) is None
     running.reject()
     assert streams.send() == [REJECT]
+
+
+@pytest.mark.parametrize(
+    ("expires_in", "lost_at"),
+    [
+        pytest.param(0.4, 4, id="too soon for another consumer"),
+        pytest.param(3, 1, id="during the reservation"),
+        pytest.param(5, 2.5, id="during a reservation that begins late"),
+        pytest.param(60, 4, id="after the reservation"),
+    ],
+)
+def test_job_whose_message_expires_is_lost_when_the_store_can_first_offer_it_to_others(streams, expires_in, lost_at):
+    streams.tracker.apply(pb.JobReport(reservation_ms=5000, incarnation="first"), streams.buffer)
+    [job] = streams.tracker.arrive([pb.Delivery(number=1, expires_in_ms=int(expires_in * 1000))], streams.buffer)
+    streams.cut()
+    states = []
+    for streams.now in lost_at - 0.01, lost_at:
+        states.append(job.lost)
+    assert states == [False, True]
+
+
+@pytest.mark.parametrize(("reservation_ms", "unreported"), [(5000, 3), (0, 0)])
+def test_results_of_reserved_jobs_count_as_unreported_after_a_cut(streams, reservation_ms, unreported):
+    streams.tracker.apply(pb.JobReport(reservation_ms=reservation_ms, incarnation="first"), streams.buffer)
+    acknowledged, rejected, requeued, _running = (streams.deliver(position) for position in range(4))
+    streams.cut()
+    acknowledged.ack()
+    rejected.reject()
+    requeued.requeue()
+    assert streams.tracker.unreported_results == unreported
