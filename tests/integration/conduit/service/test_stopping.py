@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from forebay.conduit import servicer
+from forebay.conduit.streams.publisher import Publisher
 from forebay.conduit.streams.subscribe_stream import SubscribeStream
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from integration.conduit.service.test_answers import run_query
@@ -90,3 +91,14 @@ async def test_subscriber_that_is_behind_gets_all_samples_before_its_connection_
         call.cancel()
     await stopping
     assert samples == numbered(10)
+
+
+async def test_sample_that_arrives_after_the_streams_have_ended_is_not_taken(press, attach):
+    attachment, node = await attach(press), press.service.node
+    await attachment.subscribe(URI)
+    await (await attachment.publisher(URI)).deliver([b"in time"])
+    [publisher] = [
+        each for client in node.attachments for each in client.declared.values() if isinstance(each, Publisher)
+    ]
+    press.service.quiesce()
+    assert node.runtime.write(publisher.handle.number, [b"late"]).unmatched == 1

@@ -286,6 +286,7 @@ async def test_publish_stream_that_begins_during_a_shutdown_is_unavailable(gatew
         call = client.stub.Publish()
         await call.write(pb.PublishRequest(client=client.client, publisher=number, samples=[b"late"]))
         assert (await call.code()).name == "UNAVAILABLE"
+    assert gateway.service.node.counters.accepted == 0, "its publisher repeats the sample"
 
 
 @pytest.mark.quick

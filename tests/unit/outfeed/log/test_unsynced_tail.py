@@ -5,7 +5,7 @@ import random
 from contextlib import asynccontextmanager, closing, suppress
 from functools import partial
 from itertools import count
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import pytest
 
@@ -14,11 +14,12 @@ from forebay.feed_log.record_copies import GUARD, find_marker
 from forebay.msgstore import DiskFullError, MessageStore, Put, StoreFailedError, StoreSettings
 from forebay.msgstore.bodies.buffered_index import BufferedIndex
 from forebay.msgstore.bodies.garbage_collector import Collector
+from forebay.msgstore.disk_health import DiskFault
 from forebay.msgstore.record import HEAD_SIZE
 from forebay.msgstore.reserve import Reserve
 from forebay.outfeed.log.feed_log import FeedLog
-from forebay.outfeed.log.unsynced_tail import restore_tail
-from support.common.power_loss import PowerLoss, PowerLossDisk, PowerLossFile
+from forebay.outfeed.log.unsynced_tail import UnsyncedTail, restore_tail
+from support.common.power_loss import PowerLossDisk, PowerLossFile
 from support.outfeed.feed_logs import SETTINGS, key, record, replayed, token
 
 SEGMENT_ENTRIES = 10
@@ -306,21 +307,17 @@ async def test_restored_tail_outlasts_a_power_loss_before_the_log_is_opened(dama
     assert await volume.check(volume.disk.after_power_loss()) == []
 
 
-async def test_tail_outlasts_a_power_loss_although_its_first_recovery_was_killed_before_a_sync():
-    volume = await with_damaged_tail("hole")
-    rename = volume.disk.rename
-
-    def rename_and_die(old, new):
-        rename(old, new)
-        volume.disk.crashed = new == segment_name(0)
-
-    with patch.object(volume.disk, "rename", rename_and_die), pytest.raises(PowerLoss):
-        await volume.check(volume.disk)
-    store = MessageStore.open(volume.disk.after_kill(), SMALL_FILES, index=BufferedIndex)
-    # The guard must not be removed before the new name of the segment is durable.
-    with closing(store), patch.object(volume.disk, "unlink", side_effect=PowerLoss), pytest.raises(PowerLoss):
-        restore_tail(volume.disk, store, Reserve())
-    assert volume.confirmed[2].message_id in volume.disk.after_power_loss().contents(segment_name(0))
+def test_copies_stay_valid_after_a_failed_sync_although_the_next_would_succeed():
+    """The appending thread can end the copies just after the sync of a flush has failed."""
+    disk = PowerLossDisk()
+    tail = UnsyncedTail(disk, Mock(current_file=0), DiskFault())
+    disk.make_folder("log")
+    tail.add(tail.begin(0, disk.create(segment_name(0))).copy_id(0))
+    disk.sync_errors = 1
+    for step in (tail.sync, tail.end):
+        with pytest.raises(StoreFailedError):
+            step()
+    assert disk.exists(GUARD)
 
 
 async def test_log_that_was_removed_after_a_crash_is_not_restored():
