@@ -153,7 +153,10 @@ async def test_replacement_of_packed_samples_is_no_loss_of_data(press, client, a
     await valkey.command("CONFIG", "SET", "maxmemory", 0)
     await eventually(lambda: not subscription.obstacle)
     dropped = (await client.subscription("archive")).dropped
-    assert await consume(client, 240 - dropped) == readings(240)[dropped:]
+    kept = await consume(client, 240 - dropped)
+    # There can be a gap, because a batch is dropped if it is larger than all that are stored.
+    assert kept == [each for each in readings(240) if each in kept]
+    assert (len(kept), kept[-5:]) == (240 - dropped, readings(5, 235))
     assert (await client.subscription("archive")).stored_bytes == 0
     assert await press.metric("forebay_spill_losses_total") == 0
 
