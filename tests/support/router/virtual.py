@@ -60,7 +60,11 @@ class FakeCall:
     """A streaming call to a real servicer."""
 
     def __init__(self, router, method, latency=LATENCY):
+        self.method = method
         self.error = None
+        self.may_write = asyncio.Event()
+        """Cleared while the servicer's writes block."""
+        self.may_write.set()
         self.requests, self.responses = FakeWire(latency), FakeWire(latency)
         self._serving = asyncio.create_task(self._serve(router, method))
         self._serving.add_done_callback(lambda _: self.responses.put(_END))
@@ -68,10 +72,11 @@ class FakeCall:
 
     async def _serve(self, router, method):
         async def write(response):
+            await self.may_write.wait()
             self.responses.put(_copy(response))
 
         try:
-            if not router.is_up:
+            if not router.is_up or method in router.refused:
                 raise UnavailableError("connection refused")
             serving = getattr(router.servicer, method)(self.requests, SimpleNamespace(write=write, **CONTEXT))
             if method == "Link":
@@ -81,6 +86,8 @@ class FakeCall:
                 await serving
         except ServiceError as error:
             self.error = error
+        except Exception as error:  # noqa: BLE001 it fails the test
+            asyncio.get_running_loop().call_exception_handler({"exception": error})
 
     async def write(self, request):
         self.requests.put(_copy(request))
@@ -107,6 +114,7 @@ class FakeChannel:
     """Opens the streaming calls of one router."""
 
     target = "router"
+    has_worked = secure = uses_machine_cas = False
 
     def __init__(self, router, latency=LATENCY):
         self._router, self._latency = router, latency
@@ -132,6 +140,8 @@ class VirtualRouter:
     def __init__(self, name, peers):
         loop = asyncio.get_running_loop()
         self.is_up = True
+        self.refused = set()
+        """The methods whose calls fail although the router is up."""
         self.calls = []
         self._tasks = Supervisor(loop)
         links = LinksSettings(peers=peers, retry=DEFAULT_RETRY)
@@ -148,6 +158,13 @@ class VirtualRouter:
         """Start a `Request` call."""
         request = pb.RequestRequest(recipient=recipient, message=pb.Message(name=name), **options)
         return asyncio.create_task(self.servicer.Request(request, SimpleNamespace(**CONTEXT)))
+
+    def hold_links(self, seconds):
+        """Let the incoming links write nothing for a while, as with a congested network."""
+        for call in self.calls:
+            if call.method == "Link":
+                call.may_write.clear()
+                asyncio.get_running_loop().call_later(seconds, call.may_write.set)
 
     async def stop(self):
         """Stop as after SIGTERM, and return the seconds that it took."""
@@ -225,11 +242,15 @@ class Domain:
         process._stream = RouterStream(process, [FakeChannel(each, latency) for each in routers or self.routers])
         return process
 
-    async def thread(self, name, handler=None, *, at=-1, **options):
-        """Start a thread in a process of its own, which tries the router with the index `at` first."""
-        process = self.connect(name, *self.routers[at:], *self.routers[:at])
-        await process.__aenter__()
+    async def process(self, name, *, at=-1, **settings):
+        """Start a process that lasts as long as the scenario. It tries the router with the index `at` first."""
+        process = await self.connect(name, *self.routers[at:], *self.routers[:at], **settings).__aenter__()
         self._stack.push_async_callback(process.__aexit__, None, asyncio.CancelledError(), None)
+        return process
+
+    async def thread(self, name, handler=None, *, at=-1, **options):
+        """Start a thread in a process of its own."""
+        process = await self.process(name, at=at)
         thread = await process.thread(name, handler, **options)
         await settle()
         return thread

@@ -1,12 +1,15 @@
 """What a subscriber gets while its router stops, and what waits for its next subscription. Time is virtual."""
 
 import asyncio
+import math
 from collections import Counter
+from types import SimpleNamespace
 
 import pytest
 
 from forebay.client.router import DroppedError, Flag, OutcomeUnknownError
 from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.router.gateway import unacknowledged
 from support.router.virtual import now, scenario, settle
 
 WORK_SECONDS = 8
@@ -266,7 +269,7 @@ async def test_message_that_is_sent_only_once_is_still_delivered(domain):
     assert worker.names == ["export", "note"]
 
 
-@scenario(routers=2)
+@scenario()
 async def test_call_at_the_stopping_router_is_still_delivered(domain):
     worker, shop = await begin(domain, "catalog", {"note": 0.01, "export": 1}, prefetch=1)
     export = shop.send("export")
@@ -343,3 +346,48 @@ async def test_subscriber_that_was_already_draining_ends_normally(domain):
 
     assert (worker.router, worker.call.error) == (domain.routers[0], None)
     assert not any(response.stopping for response in worker.responses)
+
+
+@scenario(routers=2)
+async def test_job_that_waits_at_a_full_subscriber_goes_to_another_member_when_it_drains(domain):
+    first, shop = await begin(domain, "pool", {"export": 5}, prefetch=1)
+    other = Shop(await domain.thread("other"), "pool")
+    export = shop.send("export")
+    await start_stopping(domain)
+    other.thread.multicast("pool", "news")
+    queued = other.send("report")
+    await settle()
+    await domain.worker({"report": 0}, domain.routers[1], groups=["pool"])
+
+    await first.drain()
+
+    await asyncio.wait_for(queued, 2)
+    await export
+
+
+@scenario(routers=2)
+async def test_retransmitted_job_is_delivered_because_returning_it_would_lose_it(domain):
+    worker, shop = await begin(domain, "pool", {"export": 1, "report": 0.1}, prefetch=2)
+    await shop.send("report")
+    export = Shop(await domain.thread("other"), "catalog").send("export")
+    await start_stopping(domain)
+    await worker.drain()
+    await settle()
+
+    report, process = shop.send("report"), shop.thread._process
+    process.outgoing.take(now())  # as if a router had lost it
+    process.outboxes.rewind(now())
+
+    await asyncio.gather(export, report)
+    assert worker.names == ["report", "export", "report"]
+
+
+def test_longest_time_of_a_name_is_kept_for_a_limited_number_of_names(monkeypatch):
+    monkeypatch.setattr(unacknowledged, "MAX_TIMED_NAMES", 2)
+    deliveries = unacknowledged.UnacknowledgedDeliveries()
+
+    for name, seconds in ("a", 1), ("b", 2), ("c", 3), ("a", 5), ("a", 4):
+        deliveries.add(SimpleNamespace(name=name), 1, 10)
+        deliveries.acknowledge(deliveries.last_id, 10 + seconds)
+
+    assert [deliveries.longest_seconds(name) for name in "abc"] == [5, 2, math.inf]

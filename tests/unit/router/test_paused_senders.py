@@ -17,8 +17,6 @@ from forebay.router.gateway import embedded, gateway
 from support.router.simulation import simulate
 from support.router.threads import Inbox
 
-pytestmark = pytest.mark.slow
-
 HIGH = 20
 BATCH = 5
 BLOCK_LIMIT = 3.0
@@ -122,6 +120,7 @@ def fill(sender, recipient, messages, name="job", **fields):
 
 
 @everywhere
+@pytest.mark.slow
 def test_sender_stays_paused_while_its_recipient_works(place):
     async def scenario(network):
         worker = await network.thread("worker", working_for(SLOW))
@@ -132,6 +131,7 @@ def test_sender_stays_paused_while_its_recipient_works(place):
     run(scenario, place)
 
 
+@pytest.mark.slow
 def test_many_senders_stay_paused():
     async def scenario(network):
         worker = await network.thread("worker", working_for(SLOW))
@@ -143,6 +143,7 @@ def test_many_senders_stay_paused():
     run(scenario)
 
 
+@pytest.mark.slow
 def test_sender_stays_paused_while_its_recipient_waits_for_a_slow_thread():
     async def scenario(network):
         last = await network.thread("last", working_for(2 * BLOCK_LIMIT))
@@ -161,6 +162,7 @@ def test_sender_stays_paused_while_its_recipient_waits_for_a_slow_thread():
 
 @pytest.mark.parametrize("place", ["process", "grpc"])
 @pytest.mark.parametrize("kind", ["producer", "handler", "callback"])
+@pytest.mark.slow
 def test_stalled_recipient_gets_one_message_in_each_interval_and_is_named_until_it_recovers(place, kind):
     async def scenario(network):
         async def forward(thread, message):
@@ -200,6 +202,7 @@ def test_stalled_recipient_gets_one_message_in_each_interval_and_is_named_until_
 
 
 @pytest.mark.parametrize(("seconds", "expected"), [(SLOW, [True, False]), (1.5 * BLOCK_LIMIT, [True])])
+@pytest.mark.slow
 def test_alarm_ends_during_a_pause_unless_the_recipient_keeps_stalling(seconds, expected):
     async def scenario(network):
         changes, durations = [], [2 * BLOCK_LIMIT]
@@ -218,6 +221,7 @@ def test_alarm_ends_during_a_pause_unless_the_recipient_keeps_stalling(seconds, 
 
 
 @pytest.mark.parametrize(("kind", "extra"), [("producer", BATCH), ("handler", 4)])
+@pytest.mark.slow
 def test_recipient_with_a_raised_handler_limit_is_not_stalled(monkeypatch, kind, extra):
     flow = FlowSettings(block_limit=BLOCK_LIMIT, handler_limit=4 * 3600)
     monkeypatch.setattr(embedded, "SETTINGS", replace(SETTINGS, flow=flow))
@@ -256,6 +260,7 @@ def test_alarm_names_a_stalled_member_that_keeps_a_send_window_full_until_the_se
 
 
 @pytest.mark.parametrize("holder", [0, 1])
+@pytest.mark.slow
 def test_producer_that_holds_a_lock_which_its_worker_needs_goes_on_at_the_block_limit(holder):
     async def scenario(network):
         lock, changes = asyncio.Lock(), []
@@ -281,6 +286,7 @@ def test_producer_that_holds_a_lock_which_its_worker_needs_goes_on_at_the_block_
 
 
 @pytest.mark.parametrize(("handler", "limit"), [(None, 0.0), (working_for(1000), HANDLER_LIMIT)])
+@pytest.mark.slow
 def test_sender_resumes_with_an_alarm_if_its_recipient_is_stuck(handler, limit):
     async def scenario(network):
         worker = await network.thread("worker", handler)
@@ -297,6 +303,7 @@ def test_sender_resumes_with_an_alarm_if_its_recipient_is_stuck(handler, limit):
     run(scenario)
 
 
+@pytest.mark.slow
 def test_sender_resumes_at_the_block_limit_if_its_recipient_ignores_probes_as_earlier_releases_do(monkeypatch):
     monkeypatch.setattr(WaitProbes, "received", lambda *_: None)
 
@@ -309,6 +316,7 @@ def test_sender_resumes_at_the_block_limit_if_its_recipient_ignores_probes_as_ea
 
 @everywhere
 @pytest.mark.parametrize("length", [2, 5])
+@pytest.mark.slow
 def test_threads_that_fill_each_others_queues_handle_every_message(place, length):
     handled = []
 
@@ -333,6 +341,7 @@ def test_threads_that_fill_each_others_queues_handle_every_message(place, length
 
 @everywhere
 @pytest.mark.parametrize("call", ["request", "send_confirmed"])
+@pytest.mark.slow_except("send_confirmed-process")
 def test_paused_thread_answers_its_recipient_while_its_producer_stays_paused(place, call):
     answers = []
 
@@ -373,6 +382,7 @@ def test_handler_that_asks_through_another_thread_gets_its_answers():
 
 
 @any_arrangement
+@pytest.mark.slow_except("('abc', 1)")
 def test_senders_outside_a_cycle_pause_in_place_of_the_thread_that_ends_it(arrangement):
     answers = []
 
@@ -397,6 +407,7 @@ def test_senders_outside_a_cycle_pause_in_place_of_the_thread_that_ends_it(arran
 
 @any_arrangement
 @pytest.mark.parametrize("place", ["process", "grpc"])
+@pytest.mark.slow
 def test_thread_that_adds_to_no_full_queue_ends_a_cycle(place, arrangement):
     results = []
 
@@ -424,6 +435,7 @@ def test_thread_that_adds_to_no_full_queue_ends_a_cycle(place, arrangement):
 
 
 @any_arrangement
+@pytest.mark.slow
 def test_queues_stay_near_their_limits_if_every_thread_of_a_cycle_adds_to_one(arrangement):
     results = []
 
@@ -483,6 +495,7 @@ def test_thread_whose_handler_awaits_a_reply_from_its_cycle_is_not_flooded(arran
 
 
 @any_arrangement
+@pytest.mark.slow
 def test_producer_that_handles_its_results_slowly_is_not_flooded(arrangement):
     results = []
 
@@ -522,6 +535,7 @@ def test_members_that_fill_the_backlog_of_their_own_group_handle_every_message(m
     run(scenario)
 
 
+@pytest.mark.slow
 def test_send_calls_wait_for_a_slow_recipient_even_if_they_are_rare(monkeypatch):
     monkeypatch.setattr(gateway, "IDLE_SECONDS", 1.0)
 
@@ -541,6 +555,7 @@ def test_send_calls_wait_for_a_slow_recipient_even_if_they_are_rare(monkeypatch)
     run(scenario)
 
 
+@pytest.mark.slow
 def test_two_producers_that_send_to_each_other_are_both_served():
     handled = Counter()
 
@@ -559,6 +574,7 @@ def test_two_producers_that_send_to_each_other_are_both_served():
 
 
 @pytest.mark.parametrize(("place", "is_direct"), [("process", True), ("grpc", True), ("router", False)])
+@pytest.mark.slow
 def test_wait_that_probes_cannot_see_ends_at_the_block_limit(place, is_direct):
     handled = []
 
@@ -597,6 +613,7 @@ def probes(monkeypatch):
     return signals
 
 
+@pytest.mark.slow
 def test_threads_of_a_cycle_that_also_wait_for_a_slow_thread_send_few_probes(probes):
     async def scenario(network):
         slow = await network.thread("slow", working_for(SLOW))
@@ -610,6 +627,7 @@ def test_threads_of_a_cycle_that_also_wait_for_a_slow_thread_send_few_probes(pro
     run(scenario, "process")
 
 
+@pytest.mark.slow
 def test_threads_that_all_wait_for_each_other_go_on_with_few_probes(probes):
     size, handled = 10, []
 
@@ -630,6 +648,7 @@ def test_threads_that_all_wait_for_each_other_go_on_with_few_probes(probes):
 
 @everywhere
 @pytest.mark.parametrize("caller", ["producer", "handler"])
+@pytest.mark.slow
 def test_timeout_around_drain_fires_only_with_until_room(place, caller, caplog):
     async def scenario(network):
         async def send(thread, _message=None):
@@ -656,6 +675,7 @@ def test_timeout_around_drain_fires_only_with_until_room(place, caller, caplog):
     assert caplog.text.count("until_room=True") == 1
 
 
+@pytest.mark.slow
 def test_handlers_that_drain_until_room_still_end_a_cycle():
     async def scenario(network):
         async def answer(thread, message):

@@ -4,7 +4,7 @@ import pytest
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.request_buffer import MAX_ITEMS
-from forebay.protocols.router.flags import MULTICAST
+from forebay.protocols.router.flags import MULTICAST, NOTIFY_DROP, RETRANSMITTED
 from forebay.router.processes import ProcessTable
 from forebay.router.settings import RouterSettings
 from unit.router.switches import make_switch, parcel, receipt
@@ -93,3 +93,32 @@ def test_nothing_waits_for_a_process_that_has_left(switch):
     wait(switch, 0.1)
     switch.parcels([parcel()], None)
     assert switch.dropped == {"skal-drop-no-recipient": 1}
+
+
+@pytest.mark.parametrize(
+    ("is_expected", "flags", "has_other_member", "waits"),
+    [(False, 0, True, False), (True, 0, True, True), (False, RETRANSMITTED, True, True), (False, 0, False, True)],
+    ids=["former member", "moving member", "possible copy", "only member"],
+)
+def test_job_for_an_unknown_member_waits_unless_another_can_take_it(
+    switch, is_expected, flags, has_other_member, waits
+):
+    sender = attach(switch, "a", *["pool"] * has_other_member, returning=False)
+    if is_expected:
+        switch.announce_moving(["b"])
+    job = parcel(flags=flags)
+    job.group = "pool"
+
+    switch.parcels([job], sender.outlet)
+
+    assert len(attach(switch, "b").take().freight.parcels) == waits
+    assert len(sender.take().freight.receipts) == (not waits)
+
+
+@pytest.mark.parametrize(("count", "answers"), [(0, 0), (1, 1)], ids=["probe", "broadcast"])
+def test_only_a_probe_waits_for_the_first_member_of_a_group(switch, count, answers):
+    sender = attach(switch, "a", returning=False)
+
+    switch.parcels([parcel("pool@x", count=count, flags=MULTICAST | NOTIFY_DROP)], sender.outlet)
+
+    assert len(sender.take().freight.receipts) == answers

@@ -134,7 +134,7 @@ class Move:
             return False
         stream = head.sender, head.incarnation
         if message.sequence < self._left_from.get(stream, math.inf):
-            count = settlements.direct_parcel_size(message)
+            count = settlements.parcel_size(message)
             if not count or self._is_in_time(message, count):
                 return False
             self._left_from[stream] = message.sequence

@@ -17,12 +17,15 @@ MESSAGES = 10
 
 
 class FakeCall:
-    """An `Attach` call whose router takes 20 seconds for each parcel, and stalls after a number of them."""
+    """An `Attach` call whose router takes 20 seconds for each parcel, and stalls after a number of them.
+
+    It announces its stop meanwhile, which must not hold back the rest.
+    """
 
     def __init__(self, capacity):
         self.parcels = 0
         self._capacity = capacity
-        self._responses = [pb.AttachResponse(welcome=pb.Welcome(heartbeat_ms=10**9))]
+        self._responses = [pb.AttachResponse(stopping=True), pb.AttachResponse(welcome=pb.Welcome(heartbeat_ms=10**9))]
         self._ended = asyncio.get_running_loop().create_future()
 
     async def write(self, request):
@@ -33,6 +36,8 @@ class FakeCall:
             self.parcels += len(request.freight.parcels)
 
     async def read(self):
+        if len(self._responses) == 1:
+            await asyncio.sleep(30)
         return self._responses.pop() if self._responses else await asyncio.shield(self._ended)
 
     async def done_writing(self):

@@ -9,6 +9,7 @@ from forebay.protocols.router.message import (
     Marker,
     Message,
     check_fields,
+    check_size,
     decode,
     encode,
     encode_correlated,
@@ -87,3 +88,10 @@ def test_unknown_field_type_decodes_as_an_empty_string():
     content.fields["later"].SetInParent()
     [message] = decode(parcel(pb.Messages(messages=[content]).SerializeToString()))
     assert message.fields == {"later": ""}
+
+
+@pytest.mark.parametrize("name", ["", "quote"])
+@pytest.mark.parametrize("body", [b"", bytes(200)], ids=len)
+@pytest.mark.parametrize(("fields", "correlation"), [({}, 0), ({"price": 7}, 0), ({}, 2**47)])
+def test_size_that_is_checked_against_the_limit_is_that_of_the_encoding(name, body, fields, correlation):
+    assert check_size(name, body, fields, correlation) == len(encode(name, body, fields, correlation))

@@ -110,10 +110,10 @@ class Settlements:
         opened = self._parcel_of(message)
         return opened is not None and opened.balanced and not opened.may_have_copy
 
-    def direct_parcel_size(self, message: Message) -> int:
-        """Return the size of the parcel to the thread's name that a message begins, or 0 if it begins none."""
+    def parcel_size(self, message: Message) -> int:
+        """Return the size of the parcel that a message begins, or 0 if it begins none."""
         opened = self._streams.get((message.sender, message.head.incarnation), {}).get(message.sequence)
-        return 0 if opened is None or opened.balanced else opened.envelope.count
+        return 0 if opened is None else opened.envelope.count
 
     def _parcel_of(self, message: Message) -> _OpenParcel | None:
         # An index of its own would cost something for every message.

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from forebay.client.router import Dropped, DroppedError, OutcomeUnknown, ProcessSettings, QueueLimits
+from forebay.client.router import Crashed, Dropped, DroppedError, OutcomeUnknown, ProcessSettings, QueueLimits
 from forebay.runtime.ending import UNFINISHED
 from support.router.threads import Inbox
 from support.router.virtual import now, scenario, settle
@@ -120,7 +120,7 @@ async def test_send_only_thread_releases_the_handlers_that_wait_for_it(domain):
         thread = await stage.thread("confirm", confirm)
         for body in BODIES:
             thread.send("confirm", "line", body)
-        await settle()
+        await asyncio.sleep(4)
         left_at = now()
 
     assert finished == BODIES
@@ -226,3 +226,43 @@ async def test_handler_that_collects_a_batch_loses_nothing_silently_with_either_
     assert stored == batch == BODIES[: len(stored)]
     assert outcomes == [None] * len(stored) + [DroppedError] * (len(BODIES) - len(stored))
     assert (stored == BODIES) == (remedy == "flush after the block")
+
+
+@scenario()
+async def test_queue_of_a_send_only_thread_does_not_delay_the_end(domain, caplog):
+    async with domain.connect("shop") as process:
+        (await process.thread("deaf")).send("deaf", "note")
+        left_at = now()
+
+    assert now() - left_at < 0.1
+    assert "had received were not handled" in caplog.text
+
+
+@scenario()
+async def test_stopped_thread_that_is_stuck_does_not_keep_the_others_running(domain):
+    async with domain.connect("shop") as process:
+        stuck, idle = await process.thread("stuck", Inbox(stalled=True)), await process.thread("idle", Inbox())
+        stuck.send("stuck", "job")
+        await settle()
+        stuck.stop()
+        left_at, ended_at = now(), []
+        idle.ended.add_done_callback(lambda _: ended_at.append(now()))
+
+    assert ended_at == [pytest.approx(left_at, abs=0.1)]
+
+
+@scenario()
+async def test_crash_notice_that_arrives_during_on_event_is_delivered_while_finishing(domain):
+    async def note(thread, event):
+        events.append((type(event), thread.ended.done()))
+        if isinstance(event, Dropped):
+            thread.notify(Crashed("other", (), "killed"))
+
+    events = []
+    async with domain.connect("shop", shutdown_timeout=0.2) as process:
+        shop = await process.thread("shop", passing_to("shop"), on_event=note)
+        await process.thread("busy", Inbox(stalled=True))
+        shop.send("shop", "order")
+        shop.send("busy", "order")
+
+    assert events == [(Dropped, False), (Crashed, False)]

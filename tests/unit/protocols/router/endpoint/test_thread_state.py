@@ -84,6 +84,9 @@ async def test_thread_takes_the_messages_that_its_state_accepts_and_the_others_a
         repeater = await far.thread("repeater", on_event=inbox.on_event)
         local = await near.thread("local", on_event=inbox.on_event)
         await subject.start(near, kind)
+        if kind != "send-only":
+            await remote.send_confirmed("pool", "job", balanced=True)  # Its sender then knows the member.
+            subject.handled.clear()
         await subject.enter(state)
 
         markers = {repeater.send("subject", "copy"): "copy"}
@@ -205,3 +208,32 @@ async def test_setting_the_former_flags_drains_and_stops_a_thread(domain):
         await sender.send_confirmed("subject", "job")
     thread.ending = True
     await thread.wait()
+
+
+@scenario()
+async def test_handler_that_stops_its_thread_gets_no_further_message(domain):
+    async def once(thread, message):
+        handled.append(message.name)
+        thread.stop()
+
+    handled = []
+    thread = await domain.thread("subject", once)
+    thread.send("subject", "first")
+    thread.send("subject", "second")
+
+    await thread.wait()
+
+    assert handled == ["first"]
+
+
+@scenario()
+async def test_on_event_can_stop_its_thread_which_then_cannot_send(domain):
+    thread = await domain.thread("subject", on_event=lambda thread, _: thread.stop())
+    thread.send("nobody", "note")
+
+    await thread.wait()
+
+    with pytest.raises(ThreadEndedError):
+        thread.multicast("news", "note")
+    with pytest.raises(ThreadEndedError):
+        thread.send("pool", "job", balanced=True)

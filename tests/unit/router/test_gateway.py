@@ -1,0 +1,217 @@
+"""`Send` and `Subscribe` at a router that keeps running. Time is virtual."""
+
+import asyncio
+from dataclasses import replace
+
+import grpc
+import pytest
+
+from forebay.client.router import MAX_MESSAGE_BYTES, DroppedError, Flag, OutcomeUnknownError, QueueLimits
+from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.protocols.router.message import read_fields
+from forebay.router.gateway import subscriber
+from forebay.router.settings import NameRule
+from forebay.runtime.errors import InvalidArgumentError
+from support.router.threads import Inbox
+from support.router.virtual import FakeCall, scenario, settle
+
+
+async def subscribe(domain, **start):
+    call = FakeCall(domain.routers[0], "Subscribe")
+    await call.write(pb.SubscribeRequest(start=pb.Subscription(name="billing", **start)))
+    await call.read()
+    return call
+
+
+@pytest.mark.parametrize(
+    ("invalid", "field"),
+    [
+        (lambda: {"name": "n" * 256}, r"messages\[1\].name"),
+        (lambda: {"correlation": 1}, r"messages\[1\].correlation"),
+        (lambda: {"fields": {"empty": {}}}, r"messages\[1\].fields"),
+        (lambda: {"body": bytes(MAX_MESSAGE_BYTES)}, r"messages\[1\].*not accepted"),
+    ],
+    ids=["name", "correlation", "fields", "size"],
+)
+@scenario()
+async def test_send_with_an_invalid_message_sends_none(domain, invalid, field):
+    inbox = Inbox()
+    await domain.thread("billing", inbox)
+    request = pb.SendRequest(recipient="billing", messages=[pb.Message(name="valid"), pb.Message(**invalid())])
+
+    with pytest.raises(InvalidArgumentError, match=field):
+        await domain.routers[0].node.gateway.send(request, ())
+    await settle()
+
+    assert inbox.messages == []
+
+
+@scenario()
+async def test_send_passes_on_its_options(domain):
+    [router], inbox = domain.routers, Inbox()
+    (await domain.thread("billing", inbox)).join("news")
+    await settle()
+
+    await router.send("billing", "plain")
+    await router.send("billing", "urgent", urgent=True, ttl=9)
+    await router.send("news", "broadcast", distribution=pb.DISTRIBUTION_ALL_MEMBERS)
+    await settle()
+
+    flags = [message.flags & (Flag.URGENT | Flag.MULTICAST) for message in inbox.messages]
+    assert flags == [0, Flag.URGENT, Flag.MULTICAST]
+    assert inbox.messages[1].head.ttl - inbox.messages[0].head.ttl == 9 - 4
+
+
+@scenario()
+async def test_send_waits_while_its_recipient_is_full(domain):
+    [router], inbox = domain.routers, Inbox(stalled=True)
+    billing = await domain.thread("billing", inbox, queue=QueueLimits(high=2, low=1))
+    await router.send("billing", *"abcd")
+
+    call = router.send("billing", *"ef")
+    await settle()
+    assert (call.done(), len(billing.queue)) == (False, 3)
+    inbox.open.set()
+    await call
+
+    assert "".join(message.name for message in inbox.messages) == "abcdef"
+
+
+@scenario()
+async def test_subscriber_gets_no_more_bytes_than_the_limit_until_it_acknowledges(domain, monkeypatch):
+    monkeypatch.setattr(subscriber, "MAX_UNACKNOWLEDGED_BYTES", 1500)
+    shop, call = await domain.thread("shop"), await subscribe(domain)
+    for _ in range(3):
+        shop.send("billing", "charge", bytes(1000))
+
+    assert [delivery.id for delivery in (await call.read()).deliveries] == [1, 2]
+    await call.write(pb.SubscribeRequest(acks=[pb.Ack(id=1)]))
+    assert [delivery.id for delivery in (await call.read()).deliveries] == [3]
+
+
+@scenario()
+async def test_subscriber_that_reads_gets_more_than_one_batch_without_acknowledging(domain, monkeypatch):
+    monkeypatch.setattr(subscriber, "BATCH_BYTES", 1500)
+    shop, call = await domain.thread("shop"), await subscribe(domain)
+    for _ in range(3):
+        shop.send("billing", "charge", bytes(1000))
+
+    assert [len((await call.read()).deliveries) for _ in range(2)] == [2, 1]
+
+
+@scenario()
+async def test_only_a_request_that_is_given_a_reply_is_answered(domain):
+    shop, call = await domain.thread("shop"), await subscribe(domain)
+    confirmed = shop.send_confirmed("billing", "charge")
+    asking = asyncio.create_task(shop.request("billing", "quote"))
+    await settle()
+
+    await call.write(pb.SubscribeRequest(acks=[pb.Ack(id=1, reply=pb.Message(name="done")), pb.Ack(id=2)]))
+    await confirmed
+    await settle()
+
+    assert not asking.done()
+    asking.cancel()
+
+
+@scenario()
+async def test_second_acknowledgement_ends_the_stream(domain):
+    shop, call = await domain.thread("shop"), await subscribe(domain)
+    shop.send("billing", "charge")
+    await call.read()
+
+    await call.write(pb.SubscribeRequest(acks=[pb.Ack(id=1), pb.Ack(id=1)]))
+
+    with pytest.raises(grpc.RpcError, match="acknowledge each delivery"):
+        await call.read()
+
+
+@scenario()
+async def test_end_of_a_stream_drops_what_was_not_written_and_frees_the_name(domain):
+    shop, call = await domain.thread("shop"), await subscribe(domain, prefetch=2)
+    call.may_write.clear()
+    receipts = []
+    for _ in range(3):
+        receipts.append(shop.send_confirmed("billing", "charge"))
+        await settle()
+
+    call.cancel()
+    await settle()
+
+    assert [type(each.exception()) for each in receipts] == [OutcomeUnknownError, DroppedError, DroppedError]
+    await subscribe(domain)
+
+
+@scenario()
+async def test_subscriber_that_closes_its_side_ends_the_stream(domain):
+    call = await subscribe(domain)
+
+    await call.done_writing()
+
+    assert await call.read() is grpc.aio.EOF
+
+
+@scenario()
+async def test_subscriber_whose_name_is_revoked_is_told_so(domain):
+    call, node = await subscribe(domain), domain.routers[0].node
+
+    await node.configure(replace(node.switch.settings, names=[NameRule("*", ["other"])]), node.neighbors.settings)
+
+    with pytest.raises(grpc.RpcError, match="no longer allowed"):
+        await call.read()
+
+
+@scenario()
+async def test_draining_subscriber_leaves_its_groups_and_finishes_what_it_has(domain):
+    shop = await domain.thread("shop")
+    worker = await domain.worker({"charge": 1}, name="billing", groups=["pool"], prefetch=1)
+    receipts = [shop.send_confirmed("billing", "charge") for _ in range(2)]
+    await settle()
+
+    await worker.drain()
+    await settle()
+
+    with pytest.raises(DroppedError, match="no-members"):
+        await asyncio.wait_for(shop.send_confirmed("pool", "charge", balanced=True), 0.5)
+    with pytest.raises(DroppedError, match="shutdown"):
+        await shop.send_confirmed("billing", "charge")
+    await asyncio.gather(worker.running, *receipts)
+    assert worker.call.error is None
+
+
+@scenario()
+async def test_delivery_has_the_content_of_a_message_but_not_its_correlation_number(domain):
+    shop, call = await domain.thread("shop"), await subscribe(domain)
+    shop.send("billing", "charge", b"body", {"cents": 7})
+    asking = asyncio.create_task(shop.request("billing", "charge", b"body", {"cents": 7}))
+    await settle()
+
+    sent, asked = (delivery.message for delivery in (await call.read()).deliveries)
+
+    assert sent == asked
+    assert (asked.body, read_fields(asked.fields), asked.correlation) == (b"body", {"cents": 7}, 0)
+    asking.cancel()
+
+
+@scenario()
+async def test_draining_stream_waits_for_the_acknowledgement_of_a_broadcast(domain):
+    shop, worker = await domain.thread("shop"), await domain.worker({"price": 1}, groups=["news"])
+    shop.multicast("news", "price")
+    await settle()
+
+    await worker.drain()
+    await worker.running
+
+    assert len(worker.handled) == 1
+
+
+@scenario()
+async def test_drain_that_comes_with_the_last_acknowledgement_still_delivers_the_queue(domain):
+    shop, call = await domain.thread("shop"), await subscribe(domain, prefetch=1)
+    shop.send("billing", "first")
+    shop.send("billing", "second")
+    await call.read()
+
+    await call.write(pb.SubscribeRequest(acks=[pb.Ack(id=1)], drain=True))
+
+    assert [delivery.message.name for delivery in (await call.read()).deliveries] == ["second"]
