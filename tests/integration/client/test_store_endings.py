@@ -3,7 +3,6 @@
 import asyncio
 import sys
 from contextlib import suppress
-from functools import partial
 from unittest.mock import patch
 
 import pytest
@@ -11,7 +10,7 @@ import pytest
 from forebay.client import ClosedError, Store, make_message
 from forebay.client.sync import SyncStore
 from forebay.runtime import UnauthenticatedError
-from forebay.runtime.ending import UNFINISHED, hand_over
+from forebay.runtime.ending import UNFINISHED
 from integration.client.scripted_store import ScriptedStore, serving
 from support.common.eventually import eventually
 
@@ -23,7 +22,8 @@ SLOW_SECONDS = 0.05
 
 @pytest.fixture(autouse=True)
 def unlimited_handover(monkeypatch):
-    monkeypatch.setattr("forebay.client.store.publisher.hand_over", partial(hand_over, seconds=600))
+    for module in ("client", "publisher"):
+        monkeypatch.setattr(f"forebay.client.store.{module}.HANDOVER_SECONDS", 600)
 
 
 @pytest.fixture

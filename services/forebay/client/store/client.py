@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import replace
+from time import monotonic
 from types import TracebackType
 from typing import Any, Self, TypeVar
 from weakref import WeakSet
@@ -40,7 +41,7 @@ from forebay.runtime.arguments import (
     as_tls_directory,
 )
 from forebay.runtime.closing import Closing
-from forebay.runtime.ending import is_successful
+from forebay.runtime.ending import HANDOVER_SECONDS, is_successful
 from forebay.runtime.errors import ArgumentError, ForebayError
 from forebay.runtime.grpc import proto_wire
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
@@ -90,8 +91,8 @@ class Store(TopologyCalls, Closing):
         self._requesters: dict[str, Requester] = {}
         """One for each virtual host, by the name of `DIRECT_REPLY_TO` there."""
         self._has_chosen_host = False
-        self._has_succeeded = False
-        """True while the successful end of an `async with` block is closing the client."""
+        self._handover_left: float | None = None
+        """Seconds that the successful end of a block has left for the messages that a subclass sends in `close`."""
 
     @classmethod
     def connect(
@@ -169,19 +170,29 @@ class Store(TopologyCalls, Closing):
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        # `close` hands the work over, so that the `close` of a subclass can still use its publishers before that.
-        self._has_succeeded = is_successful(error)
         try:
-            await self.close()
+            if is_successful(error):
+                await self._prepare_end()
         finally:
-            self._has_succeeded = False
+            await self.close()
+
+    async def _prepare_end(self) -> None:
+        """Hand over the outstanding messages, but close nothing, because the `close` of a subclass may need it."""
+        deadline = monotonic() + HANDOVER_SECONDS
+        await self._hand_over(HANDOVER_SECONDS)
+        self._handover_left = max(0.0, deadline - monotonic())
+
+    async def _hand_over(self, seconds: float) -> None:
+        await asyncio.sleep(0)  # A task that was just created for `publish` has yet to submit its message.
+        await asyncio.gather(*[each._hand_over(seconds) for each in self._publishers if each._is_usable()])
 
     async def close(self) -> None:
         """Close all calls and connections. Messages that `publish` has not sent yet are discarded."""
+        seconds, self._handover_left = self._handover_left, None
         try:
-            if self._has_succeeded:
-                await asyncio.sleep(0)  # A task that was just created for `publish` has yet to submit its message.
-                await asyncio.gather(*[each._hand_over() for each in self._publishers if each._is_usable()])
+            if seconds is not None:
+                await self._hand_over(seconds)
+                await asyncio.gather(*[each.close() for each in self._publishers if each._is_usable()])
         finally:
             await self._close_connections()
 

@@ -39,7 +39,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.held_messages import HELD_BACK
 from forebay.runtime import Clock, DeadlineExceededError, SystemClock, from_rpc_error
 from forebay.runtime.arguments import MAX_UINT64, Seconds, as_integer, as_name, as_seconds
-from forebay.runtime.ending import hand_over, is_successful, log_unfinished, until
+from forebay.runtime.ending import HANDOVER_SECONDS, hand_over, is_successful, log_unfinished, until
 from forebay.runtime.errors import ForebayError
 from forebay.runtime.grpc.cancellation import is_cancelled
 from forebay.runtime.grpc.status import is_from_service
@@ -135,7 +135,7 @@ class Publisher:
             if error is None:
                 await self.flush()
             elif is_successful(error):
-                await self._hand_over()
+                await self._hand_over(HANDOVER_SECONDS)
         finally:
             await self.close()
 
@@ -158,14 +158,11 @@ class Publisher:
         """Return the number of messages without an outcome, apart from those that their callers have given up."""
         return len(self._window) + len(self._singles) - self._confirmations.abandoned
 
-    async def _hand_over(self) -> None:
-        """Give the outstanding messages time to be stored, and close. A failure is logged instead of raised."""
-        if self._ending:
-            return
-        await hand_over(until(lambda: self.over or not self._outstanding()))
+    async def _hand_over(self, seconds: float) -> None:
+        """Give the outstanding messages time to be stored. A failure is logged instead of raised."""
+        await hand_over(until(lambda: self.over or not self._outstanding()), seconds)
         if self.over and not self._ending:
             self._log_unfinished()
-        await self.close()
 
     def _log_unfinished(self) -> None:
         log_unfinished(

@@ -97,9 +97,6 @@ async def _with_timeout(call: Callable[[], Awaitable[T]], seconds: float | None,
 class SyncClient(ABC, Generic[C]):
     """Base class of the blocking clients. It creates the asyncio client on the first call, and can be pickled."""
 
-    _has_succeeded = False
-    """True while the successful end of a `with` block is closing the client."""
-
     def __init__(
         self, address: str, tls: Directory | None = None, *, timeout: Seconds | None = DEFAULT_TIMEOUT
     ) -> None:
@@ -155,24 +152,23 @@ class SyncClient(ABC, Generic[C]):
         error: BaseException | None = None,
         trace: TracebackType | None = None,
     ) -> None:
-        # `close` hands the work over, so that the `close` of a subclass can still use the client before that.
-        self._has_succeeded = is_successful(error)
+        was_closed = self._closed
+        self._closed = True  # Other threads must not prolong the wait with further calls.
         try:
-            self.close()
+            if self._client is not None and not was_closed and is_successful(error):
+                LOOP.run(partial(self._prepare_end, self._client), None)
         finally:
-            self._has_succeeded = False
+            self._closed = was_closed  # The `close` of a subclass may still use the client.
+            self.close()
 
     def close(self) -> None:
         """Close all calls and connections."""
-        hands_over = self._has_succeeded and not self._closed
         self._closed = True
-        if self._client is None:
-            return
-        try:
-            if hands_over:
-                LOOP.run(partial(self._client.__aexit__, None, None, None), None)
-        finally:
+        if self._client is not None:
             LOOP.run(self._client.close, None)
+
+    async def _prepare_end(self, client: C) -> None:
+        """Hand over the outstanding work at the successful end of a block, and close nothing."""
 
     def _call(self, call: Callable[[C], Awaitable[T]]) -> T:
         return self._run(lambda: call(self._connected()))

@@ -212,6 +212,9 @@ class SyncStore(SyncClient[Store]):
             consume_settings=self._consume_settings,
         )
 
+    async def _prepare_end(self, client: Store) -> None:
+        await client._prepare_end()
+
     def _problem(self, client: Store) -> str:
         return client.problem
 
