@@ -264,7 +264,7 @@ class ConduitClient(ServiceClient):
             ServiceError: The call failed.
         """
         request = pb.GetSubscriptionRequest(name=name)
-        channel, *_ = await self._pods.locate(name, Purpose.MANAGE)
+        channel, *_ = await self._pods.locate(name, Purpose.INSPECT)
         with service_errors(channel):
             return (await stub_of(channel).GetSubscription(request, timeout=TIMEOUT)).subscription
 
@@ -297,7 +297,7 @@ class ConduitClient(ServiceClient):
             ServiceError: The call failed.
         """
         request = pb.DeleteSubscriptionRequest(name=name)
-        channel, *_ = await self._pods.locate(name, Purpose.MANAGE)
+        channel, *_ = await self._pods.locate(name, Purpose.DELETE)
         with service_errors(channel):
             return (await stub_of(channel).DeleteSubscription(request, timeout=TIMEOUT)).samples
 

@@ -9,7 +9,7 @@ import asyncio
 import math
 from collections import deque
 from collections.abc import Awaitable, Callable
-from contextlib import nullcontext
+from contextlib import aclosing, nullcontext
 from types import TracebackType
 from typing import Any, NamedTuple, Self, TypeVar
 
@@ -17,7 +17,7 @@ from grpc.aio import AioRpcError
 
 from forebay.client.channels import channel_of, service_errors
 from forebay.client.conduitservice.attachment_stream import BACKOFF, TIMEOUT
-from forebay.client.conduitservice.pods import Pods, Purpose, stub_of
+from forebay.client.conduitservice.pods import Pods, stub_of
 from forebay.client.errors import ClosedError
 from forebay.client.handshake import handshake
 from forebay.client.retrying import StreamRetry
@@ -88,20 +88,27 @@ class Consumer:
 
     async def __aenter__(self) -> Self:
         """Open the stream. Raises `ServiceError` if the subscription does not exist or has a consumer."""
-        stubs = [self._stub]
-        if self._pods:
-            stubs = [stub_of(each) for each in await self._pods.locate(self._request.name, Purpose.CONSUME)]
-        while not self._open:
-            self._stub = stubs.pop(0)
-            try:
-                with service_errors(channel_of(self._stub)):
-                    await self._receive()
-            except ServiceError as error:
-                if not stubs or error.reason != "CONSUMER_ATTACHED":
-                    raise
-            else:
-                self._open = True
+        if not self._open:
+            await (self._open_free_copy(self._pods) if self._pods else self._open_stream())
         return self
+
+    async def _open_free_copy(self, pods: Pods) -> None:
+        refusals = []
+        async with aclosing(pods.copies_to_consume(self._request.name)) as channels:
+            async for channel in channels:
+                self._stub = stub_of(channel)
+                try:
+                    return await self._open_stream()
+                except ServiceError as error:
+                    if error.reason != "CONSUMER_ATTACHED":
+                        raise
+                    refusals.append(error)
+        raise refusals[-1]
+
+    async def _open_stream(self) -> None:
+        with service_errors(channel_of(self._stub)):
+            await self._receive()
+        self._open = True
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None

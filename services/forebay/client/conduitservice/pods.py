@@ -1,7 +1,7 @@
 """Finds the pod of a ConduitNode that has a durable subscription. Each pod has its own, and knows no others.
 
 - A pod that does not answer may have the subscription, so it is not created elsewhere meanwhile.
-- Once a pod has the subscription, only those that answer promptly are considered for a copy.
+- A client that only reads does not wait for slow pods once it has found a copy without a consumer.
 - The only pod is reached through the Service, whose address survives a restart.
 - The pods know their number better than a Secret, which may be old.
 - A client that has never reached a pod, although the Service answers, can reach only the Service, and uses that.
@@ -11,7 +11,7 @@
 import asyncio
 import math
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from enum import Enum
 from typing import Any, NamedTuple, cast
 
@@ -46,7 +46,8 @@ class Purpose(Enum):
 
     CREATE = "create"
     CONSUME = "consume"
-    MANAGE = "manage"
+    INSPECT = "inspect"
+    DELETE = "delete"
 
 
 class _Answer(NamedTuple):
@@ -60,13 +61,18 @@ class _Answer(NamedTuple):
         return self.error is None or self.error.reason == "OTHER_INCARNATION"
 
     @property
+    def is_consumed(self) -> bool:
+        """Whether the answer tells of a consumer, as only that of `GetSubscription` can."""
+        return isinstance(self.response, pb.GetSubscriptionResponse) and self.response.subscription.consumed
+
+    @property
     def is_denied(self) -> bool:
         return isinstance(self.error, PermissionDeniedError)
 
     @property
     def ends_search(self) -> bool:
         """Whether a search for a subscription can go on without the answers of the other pods."""
-        return self.is_reached and (self.has_subscription or self.is_denied)
+        return self.is_reached and ((self.has_subscription and not self.is_consumed) or self.is_denied)
 
     @property
     def replicas(self) -> int:
@@ -100,13 +106,25 @@ class Pods:
 
     async def locate(self, name: str, purpose: Purpose) -> list[ClientChannel]:
         """Return the pods that have a subscription, those without a consumer first. If none has it, return pod 0."""
+        return await self._locate(name, purpose, _search if purpose is Purpose.INSPECT else _ask_all)
+
+    async def copies_to_consume(self, name: str) -> AsyncGenerator[ClientChannel, None]:
+        """Yield the pods to try. Slow ones are awaited only if the caller has found the others' copies in use."""
+        prompt = await self._locate(name, Purpose.CONSUME, _search)
+        for channel in prompt:
+            yield channel
+        for channel in await self.locate(name, Purpose.CONSUME):
+            if channel not in prompt:
+                yield channel
+
+    async def _locate(self, name: str, purpose: Purpose, ask: _Survey) -> list[ClientChannel]:
         questions = [_get(name), _acknowledge_nothing(name)]
-        for question in questions if purpose is Purpose.MANAGE else reversed(questions):
-            answers = await self._ask_pods(question, _search)
+        for question in questions if purpose in (Purpose.INSPECT, Purpose.DELETE) else reversed(questions):
+            answers = await self._ask_pods(question, ask)
             if not answers:
                 return [self._service]
             if not any(each.is_denied for each in answers):
-                return await self._choose(name, answers)
+                return await self._choose(name, answers, ask)
         return [answers[0].channel if purpose is Purpose.CREATE else self._service]
 
     async def subscriptions(self) -> list[pb.SubscriptionStatus] | None:
@@ -138,7 +156,7 @@ class Pods:
         for channel in self._channels.values():
             await channel.close()
 
-    async def _choose(self, name: str, answers: list[_Answer]) -> list[ClientChannel]:
+    async def _choose(self, name: str, answers: list[_Answer], ask: _Survey) -> list[ClientChannel]:
         holders = {pod: each.channel for pod, each in enumerate(answers) if each.has_subscription}
         if not holders:
             for pod, answer in enumerate(answers):
@@ -148,8 +166,8 @@ class Pods:
         if len(holders) == 1:
             return list(holders.values())
         self._report_copies(name, list(holders))
-        copies = await _search(list(holders.values()), _get(name))
-        copies.sort(key=lambda each: each.error is not None or each.response.subscription.consumed)
+        copies = await ask(list(holders.values()), _get(name))
+        copies.sort(key=lambda each: each.error is not None or each.is_consumed)
         return [each.channel for each in copies]
 
     def _report_copies(self, name: str, pods: list[int]) -> None:

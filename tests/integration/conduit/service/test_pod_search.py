@@ -66,12 +66,54 @@ async def test_silent_pod_does_not_delay_a_subscription_that_another_has(
     pods[2].has_subscription = True
     async with asyncio.timeout(60):
         assert (await client.subscription("archive")).uri == "pod 2"
-        assert await create(client) == "pod 2"
-        for pod in pods:
-            pod.denies_get = True
-        await client.delete_subscription("archive")
-    assert not pods[2].has_subscription
+        async with client.consume("archive") as consumer:
+            assert consumer.incarnation == "pod 2"
     await eventually(lambda: not pods[silent].open_calls)
+
+
+async def consume(client):
+    async with client.consume("archive") as consumer:
+        return consumer.incarnation
+
+
+async def inspect(client):
+    return (await client.subscription("archive")).uri
+
+
+async def answer_late(pod, call):
+    """Return the result of a call, for which a pod answers long after the prompt ones."""
+    pod.answers.clear()
+    calling = asyncio.create_task(call)
+    await eventually(lambda: pod.calls or calling.done())
+    await asyncio.wait([calling], timeout=0.1)
+    pod.answers.set()
+    return await calling
+
+
+@pytest.mark.parametrize("call", [consume, inspect, create])
+async def test_slow_pod_is_awaited_if_the_prompt_copy_has_a_consumer(pods, client, monkeypatch, call):
+    monkeypatch.setattr(pods_module, "PROMPT_SECONDS", 0)
+    pods[0].has_subscription = pods[0].is_consumed = pods[2].has_subscription = True
+    pods[0].refuses_consumer = "CONSUMER_ATTACHED"
+    assert await answer_late(pods[2], call(client)) == "pod 2"
+
+
+@pytest.mark.parametrize("is_consumed", [True, False])
+async def test_deletion_waits_for_all_pods_and_warns_of_copies(pods, client, monkeypatch, caplog, is_consumed):
+    monkeypatch.setattr(pods_module, "PROMPT_SECONDS", 0)
+    pods[0].has_subscription = pods[2].has_subscription = True
+    pods[2].is_consumed = is_consumed
+    await answer_late(pods[0], client.delete_subscription("archive"))
+    assert [pod.has_subscription for pod in pods] == [False, False, True]
+    assert "pod 0, pod 2" in caplog.text
+
+
+async def test_client_that_may_not_get_a_subscription_can_delete_it(pods, client):
+    for pod in pods:
+        pod.denies_get = True
+    pods[2].has_subscription = True
+    await client.delete_subscription("archive")
+    assert not pods[2].has_subscription
 
 
 async def test_slow_pod_is_awaited_while_no_other_has_the_subscription(pods, client, monkeypatch):
