@@ -105,6 +105,7 @@ def build_extras(spec: ExtrasSpec) -> Extras:
         Extra.SELECTIVE_ACKS: True,
         Extra.DISCARDS: True,
         Extra.FRAGMENT_RUNS: True,
+        Extra.LOSSES: True,
     }
     offered = Extra(sum(extra for extra, wanted in chosen.items() if wanted))
     bits = LONG_NUMBER_BITS if spec.long_numbers else DEFAULT_NUMBER_BITS

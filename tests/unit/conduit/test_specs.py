@@ -17,6 +17,8 @@ from forebay.protocols.conduit.transport.endpoints import Endpoint
 from forebay.protocols.conduit.wire.extras import Extra
 from forebay.runtime.errors import FieldError
 
+ALWAYS_OFFERED = Extra.SELECTIVE_ACKS | Extra.DISCARDS | Extra.FRAGMENT_RUNS | Extra.LOSSES
+
 
 def spec_of(**given):
     return ConduitNodeSpec.model_validate(given)
@@ -36,7 +38,7 @@ def test_omitted_spec_fields_yield_the_default_settings():
     assert settings.unicast.window_octets == 65536
     assert settings.session.scout_interval == 3
     optional = Extra.FRAGMENTS | Extra.HISTORY | Extra.LIVELINESS | Extra.QUERIES
-    assert settings.session.extras.offered == optional | Extra.SELECTIVE_ACKS | Extra.DISCARDS | Extra.FRAGMENT_RUNS
+    assert settings.session.extras.offered == optional | ALWAYS_OFFERED
     assert settings.session.resume_period == 60
     assert settings.session.extras.number_bits == 28
     assert settings.authentication is None
@@ -58,10 +60,7 @@ def test_explicit_spec_fields_are_mapped_to_node_settings():
     assert (first.window_octets, first.window_samples, first.drain_to) == (1024, 7, 0.5)
     assert (first.mtu, first.preferred_size, first.latency_budget) == (500, 400, 0)
     assert settings.unicast_by_peer[b"\x0a"].window_samples == 9
-    assert (
-        settings.session.extras.offered
-        == Extra.HISTORY | Extra.LIVELINESS | Extra.SELECTIVE_ACKS | Extra.DISCARDS | Extra.FRAGMENT_RUNS
-    )
+    assert settings.session.extras.offered == Extra.HISTORY | Extra.LIVELINESS | ALWAYS_OFFERED
     assert (settings.session.extras.number_bits, settings.session.extras.largest_sample) == (14, 0)
     assert (settings.session.lease, settings.session.max_peers) == (9, 3)
     assert settings.group == ("239.255.0.1", 7447)

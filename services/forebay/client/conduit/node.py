@@ -49,7 +49,15 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.subscribers import Delivery
     from forebay.protocols.conduit.wire.properties import Durability
 
-OFFERED = Extra.QUERIES | Extra.LIVELINESS | Extra.HISTORY | Extra.SELECTIVE_ACKS | Extra.DISCARDS | Extra.FRAGMENT_RUNS
+OFFERED = (
+    Extra.QUERIES
+    | Extra.LIVELINESS
+    | Extra.HISTORY
+    | Extra.SELECTIVE_ACKS
+    | Extra.DISCARDS
+    | Extra.FRAGMENT_RUNS
+    | Extra.LOSSES
+)
 """The extensions that every embedded node offers."""
 PEER_ID_BYTES = 16
 REASSEMBLY_BYTES = 8 << 20
@@ -103,7 +111,6 @@ class Node:
         self._subscriptions: WeakKeyDictionary[Subscription, Callable[[], object]] = WeakKeyDictionary()
         """The subscriptions, also closed ones, each with the function that warns of its unread samples."""
         self._callbacks = Callbacks()
-        self._is_finishing = False
         self._open = False
 
     async def __aenter__(self) -> Self:
@@ -115,7 +122,7 @@ class Node:
         """
         await self._runtime.open()
         self._discovery = Discovery(self._runtime, self.settings.discovery_timeout)
-        self._is_finishing = False
+        self._runtime.core.reception.is_closing = False
         self._open = True
         return self
 
@@ -139,8 +146,8 @@ class Node:
             await self._close()
 
     def stop_intake(self) -> None:
-        """Take no more samples from peers, which report them as lost when the session ends. Internal."""
-        self._is_finishing = True
+        """Take no more samples from peers, which report them as lost. Internal."""
+        self._runtime.core.reception.is_closing = True
 
     async def finish_callbacks(self) -> None:
         """Take no more samples from peers, and wait until the callbacks have handled the others. Internal."""
@@ -154,7 +161,7 @@ class Node:
 
     def _take(self, subscription: Subscription, delivery: Delivery) -> int:
         """Queue samples. A closing node takes only its own, which one callback may have written for another."""
-        if self._is_finishing and delivery.peer_id != self.peer_id:
+        if self._runtime.core.reception.is_closing and delivery.peer_id != self.peer_id:
             return 0
         return subscription.take(delivery)
 

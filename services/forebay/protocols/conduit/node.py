@@ -129,6 +129,8 @@ class Node:
         if woken or now >= self._sessions_due or self.sessions.peers.changed:
             self._outbox += self._dispatch.addressed(self._housekeeper.run(now), now)
             self._sessions_due = self._housekeeper.due()
+        while self.transmission.closing:
+            self.declarations.forget_subscriptions(self.transmission.closing.popleft(), now)
         self.report_losses()
         self._outbox += self._dispatch.outgoing(self.transmission.housekeep(now), now)
         self.declarations.housekeep(now)

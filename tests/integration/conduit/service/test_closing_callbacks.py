@@ -22,10 +22,9 @@ def device(*peers, close_timeout=60, **settings):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("reports_discards", [True, False])
-async def test_each_delivered_command_is_handled_in_one_of_the_runs(outside, monkeypatch, reports_discards):
-    if not reports_discards:
-        monkeypatch.setattr(node_module, "OFFERED", node_module.OFFERED & ~Extra.DISCARDS)
+@pytest.mark.parametrize("unknown", [Extra(0), Extra.LOSSES, Extra.LOSSES | Extra.DISCARDS], ids=["now", "0.9", "0.8"])
+async def test_each_delivered_command_is_handled_in_one_of_the_runs(outside, monkeypatch, unknown):
+    monkeypatch.setattr(node_module, "OFFERED", node_module.OFFERED & ~unknown)
     office, handled = await outside(), []
 
     async def obey(delivery):
@@ -66,6 +65,42 @@ async def test_sender_learns_that_a_closing_device_has_not_taken_its_commands(ou
     with pytest.raises(SamplesLostError):
         await office.drained()
     assert (handled, publisher.lost_samples, publisher.unmatched) == ([b"calibrate"], 5, 0)
+
+
+async def test_closing_device_holds_up_neither_the_sender_nor_another_subscriber(outside):
+    office, handled = await outside(), []
+    address = f"udp/127.0.0.1:{office.address[1]}"
+    publisher, healthy = office.publisher(URI), await outside(address)
+    subscription = healthy.subscribe(URI)
+    await office.until(lambda: publisher.matched)
+    commands = [b"x" * 1000] * 100  # More than a window holds.
+
+    async def obey(delivery):
+        handled.extend(delivery.payloads)
+        await has_ended.wait()
+
+    async def run_device():
+        async with device(address, close_timeout=600) as node:
+            node.subscribe(URI, obey)
+            await eventually(lambda: handled)
+
+    has_ended = asyncio.Event()
+    running = asyncio.create_task(run_device())
+    written = 0
+    try:
+        async with asyncio.timeout(30):
+            while not publisher.lost_samples:
+                await publisher.write([b"probe"])
+                written += 1
+                await asyncio.sleep(0.01)
+            with pytest.raises(SamplesLostError, match="the peer was closing"):
+                await office.drained()
+            assert await publisher.deliver(commands) == 1
+        assert not running.done()
+    finally:
+        has_ended.set()
+        await running
+    assert subscription.unread == written + len(commands)
 
 
 async def test_callback_gets_what_another_writes_while_the_node_closes():

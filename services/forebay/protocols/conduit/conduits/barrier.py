@@ -26,6 +26,11 @@ class Barrier:
         self._ends: dict[TransmitConduit, int] = {}
         self._locate()
 
+    @property
+    def has_closing_receiver(self) -> bool:
+        """Whether one of the conduits leads to a peer that is closing."""
+        return any(each.closing_members for each in (*self._waiting, *self._ends))
+
     def passed(self) -> bool:
         """Return whether the receivers have acknowledged all of it or lost their sessions."""
         self._locate()

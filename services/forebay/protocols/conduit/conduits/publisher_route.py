@@ -109,7 +109,10 @@ class Receipt:
     __slots__ = ("_lost_before", "_lost_waiting", "_peers", "_positions", "_publisher", "_route", "_since", "_waiting")
 
     def __init__(self, publisher: Publisher, route: PublisherRoute, since: int | None = None) -> None:
-        """From the position `since`, it also waits for former subscribers, who alone know what they took."""
+        """From the position `since`, it also waits for former subscribers, who alone know what they took.
+
+        It always waits for those that are closing, whose samples are lost.
+        """
         self._since = inf if since is None else since
         self._publisher = publisher
         self._route = route
@@ -134,13 +137,13 @@ class Receipt:
             if conduit.window.base < end and conduit.members:
                 return Obstacle(conduit.waiters, end)
         for barrier, end in self._route.former.items():
-            if end > self._since and (obstacle := barrier.obstacle()):
+            if (end > self._since or barrier.has_closing_receiver) and (obstacle := barrier.obstacle()):
                 return obstacle
         return None
 
     @property
     def lost(self) -> bool:
-        """Whether a subscriber lost its session before it had acknowledged the samples."""
+        """Whether a subscriber closed, or lost its session, before it had acknowledged the samples."""
         forfeited = ((span, end) for conduit, end in self._locate() or () for span in conduit.origins.forfeited)
         return self._lost_waiting or any(
             peer in self._peers and first < end <= stop for (peer, first, stop), end in forfeited

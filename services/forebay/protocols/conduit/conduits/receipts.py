@@ -19,7 +19,7 @@ MAX_FORFEITS = 256
 
 
 class DeliveryLoss(NamedTuple):
-    """Reliable samples that a subscriber had not acknowledged when its session ended. Some may have arrived."""
+    """Reliable samples that a subscriber had not taken when it closed or its session ended. Some may have arrived."""
 
     publisher: int | None
     """The publisher's number; None if the samples were written by URI, or if it has been removed."""
@@ -69,7 +69,7 @@ class OriginLog:
 
     def __init__(self) -> None:
         self.forfeited: deque[tuple[int, int, int]] = deque(maxlen=MAX_FORFEITS)
-        """The slot index of each subscriber that left, and the range of numbers that it did not acknowledge."""
+        """The slot index of each subscriber that left or is closing, and the numbers that it did not take."""
         self._runs: deque[_Run] = deque()
 
     def add(self, origin: Origin, first: int, stop: int, position: int = 0, *, fragmented: bool = False) -> None:
@@ -109,12 +109,27 @@ class OriginLog:
         while self._runs and self._runs[0].stop <= base:
             self._runs.popleft()
 
-    def forfeit(self, peer: int, acked: int) -> Counter[Origin]:
-        """Return how many of the samples for a peer, from `acked` onwards, each origin loses."""
+    def forfeit(self, peer: int, first: int, stop: int) -> Counter[Origin]:
+        """Return how many of the samples for a peer, in a range of sequence numbers, each origin loses."""
         lost: Counter[Origin] = Counter()
         for run in self._runs:
-            if run.stop > acked and peer in run.origin.peers:
-                lost[run.origin] += 1 if run.fragmented else run.stop - max(run.first, acked)
+            if run.first >= stop:
+                break
+            if run.stop <= first or peer not in run.origin.peers:
+                continue
+            if not run.fragmented:
+                lost[run.origin] += min(stop, run.stop) - max(first, run.first)
+            elif run.stop <= stop:
+                lost[run.origin] += 1
         if lost:
-            self.forfeited.append((peer, acked, self._runs[-1].stop))
+            self._note_forfeit(peer, first)
         return lost
+
+    def _note_forfeit(self, peer: int, first: int) -> None:
+        """A closing peer gives up its samples in many steps, which must not push the first ones out."""
+        if self.forfeited:
+            last_peer, last_first, last_stop = self.forfeited[-1]
+            if last_peer == peer and last_first <= first <= last_stop:
+                first = last_first
+                self.forfeited.pop()
+        self.forfeited.append((peer, first, self._runs[-1].stop))

@@ -83,6 +83,7 @@ class ReceiveConduit:
         "closed",
         "discarded",
         "expected",
+        "has_given_up",
         "known",
         "lost",
         "nack_due",
@@ -120,6 +121,8 @@ class ReceiveConduit:
         """Time at which to send a delayed retransmission request."""
         self.discarded: RangeSet | None = None
         """The samples that no subscriber took, numbered like `_accepted`, until the sender is known to have heard."""
+        self.has_given_up = False
+        """Whether the closing node has discarded samples that were for a subscriber. All then count as lost."""
         self._accepted = 0
         """Number of samples before the expected one. It does not wrap."""
         self._numbers = numbers
@@ -218,7 +221,8 @@ class ReceiveConduit:
         if len(ranges) > MAX_DISCARDED_RANGES:
             end = ranges[MAX_DISCARDED_RANGES][0]
             ack = AckNack(ack.conduit, (self.expected + end - self._accepted) & self.mask)
-        return DiscardAck(ack, tuple((first - end, stop - end) for first, stop in ranges[:MAX_DISCARDED_RANGES]))
+        offsets = tuple((first - end, stop - end) for first, stop in ranges[:MAX_DISCARDED_RANGES])
+        return DiscardAck(ack, offsets, self.has_given_up)
 
     def _forget_discards(self, unacknowledged: int) -> None:
         """Keep only those among this many samples before the expected one."""

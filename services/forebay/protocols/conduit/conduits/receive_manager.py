@@ -76,6 +76,8 @@ class ReceiveManager:
         """Messages ignored because their conduit number is too high."""
         self.refused = 0
         """Samples that subscribers refused."""
+        self.is_closing = False
+        """Whether a refusal is final. A sender that can be told then counts the samples as lost, and moves on."""
         self.reassembly = ReassemblyManager(settings)
         self.holds = AckHolds()
         self.withdrawals = Withdrawals()
@@ -384,6 +386,12 @@ class ReceiveManager:
         accepted, discarded = take_or_discard(delivery, subscriptions, self._admits, taken)
         # Samples with a second ID come from a history or a pull buffer, and no publisher waits for them.
         is_live = not isinstance(like, Data) or like.prid is None
+        if self.is_closing and accepted + discarded < count and Extra.LOSSES in peer.extras.offered:
+            taken.clear()
+            if is_live:
+                conduit.discard(accepted, count)
+                conduit.has_given_up = True
+            return count
         if not (discarded and is_live):
             return accepted + discarded
         # The group also carries the samples for other nodes, and zhe sends some that nobody has asked for.

@@ -165,6 +165,8 @@ class TransmitConduit:
         self.settings = settings
         self.numbers = SequenceSpace(link.number_bits or settings.number_bits)
         self.members = ConduitMembers()
+        self.closing_members: set[int] = set()
+        """The members that will report the rest of their samples as lost."""
         self.window = _new_window(settings, self.numbers, first, selective=link.selective)
         self.origins = OriginLog()
         self.waiters = Waiters()
@@ -404,9 +406,12 @@ class TransmitConduit:
     def leave(self, peer: int) -> Counter[Origin]:
         """Remove a member, release the samples that only it had not acknowledged, and return those meant for it."""
         self._joining.pop(peer, None)
+        self.closing_members.discard(peer)
         self.fragmenter.leave(peer)
         with self._lock:
-            lost = self.origins.forfeit(peer, self.members.acked(peer)) if peer in self.members else Counter()
+            lost: Counter[Origin] = Counter()
+            if peer in self.members:
+                lost = self.origins.forfeit(peer, self.members.acked(peer), self.end)
             self.members.leave(peer)
             self._release()
             self._flight.discard(self.window.base)
@@ -447,15 +452,29 @@ class TransmitConduit:
             mask = message.mask if isinstance(message, AckNack) else None
             return [] if mask is None else self._on_request(peer, number, mask, now)
 
-    def _on_discards(self, peer: int, message: DiscardAck, now: float) -> list[OutgoingDatagram]:
+    def forfeit(self, peer: int, message: DiscardAck) -> Counter[Origin]:
+        """Before `acknowledge`, and with the lock held: return the samples that a closing peer reports as lost."""
+        lost: Counter[Origin] = Counter()
+        if peer in self.members:
+            for first, stop in self._new_discards(peer, message):
+                lost += self.origins.forfeit(peer, first, stop)
+        return lost
+
+    def _new_discards(self, peer: int, message: DiscardAck) -> list[tuple[int, int]]:
+        """Return the ranges of discarded sequence numbers that the peer has not acknowledged before."""
         number, acked = self.numbers.after(message.ack.number, self.window.base), self.members.acked(peer)
-        is_progress = acked < number <= self.window.sent
-        if is_progress:
-            for first, stop in message.ranges:
-                if number + stop > acked:
-                    self.origins.discard(peer, max(acked, number + first), number + stop)
+        if not acked < number <= self.window.sent:
+            return []
+        return [(max(acked, number + first), number + stop) for first, stop in message.ranges if number + stop > acked]
+
+    def _on_discards(self, peer: int, message: DiscardAck, now: float) -> list[OutgoingDatagram]:
+        acked = self.members.acked(peer)
+        if not message.is_loss:
+            for first, stop in self._new_discards(peer, message):
+                self.origins.discard(peer, first, stop)
         found = self.acknowledge(peer, message.ack, now)
         if len(message.ranges) > MAX_REPEATED_DISCARDS:
+            is_progress = self.members.acked(peer) > acked
             found += [self._synch_for(peer)] if is_progress else self._inform(peer, now)
         return found
 

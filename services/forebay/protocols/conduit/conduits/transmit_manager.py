@@ -14,6 +14,7 @@ from forebay.protocols.conduit.conduits.writer import ConduitWriter
 from forebay.protocols.conduit.errors import UnknownPeerError
 from forebay.protocols.conduit.session.problems import ProblemKind, Report
 from forebay.protocols.conduit.wire.authentication import OVERHEAD
+from forebay.protocols.conduit.wire.messages import DiscardAck
 from forebay.protocols.congestion import CongestionController
 
 if TYPE_CHECKING:
@@ -27,6 +28,8 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.session.peer import Peer
     from forebay.protocols.conduit.settings import NodeSettings
     from forebay.protocols.conduit.wire.messages import Acknowledgement
+
+CLOSING = "the peer was closing, and did not take them"
 
 
 class TransmitManager:
@@ -43,9 +46,11 @@ class TransmitManager:
         self.generation = 0
         """Changes whenever a peer joins or leaves."""
         self.lost = 0
-        """Reliable samples that a subscriber had not acknowledged when its session ended, once per subscriber."""
+        """Reliable samples that a subscriber had not taken when it closed or its session ended, once per subscriber."""
         self.losses: deque[DeliveryLoss] = deque()
         """Losses that housekeeping has not reported yet."""
+        self.closing: deque[Peer] = deque()
+        """Peers that have given up samples, and whose subscriptions housekeeping has not withdrawn yet."""
         self._settings = settings
         self._overhead = OVERHEAD if settings.authentication else 0
         self._random = random
@@ -174,7 +179,7 @@ class TransmitManager:
                 self._retransmitted += each.conduit.retransmitted
                 each.resume(now)
                 self._forget(each)
-        self._record(peer, lost)
+        self._record(peer, lost, peer.reason)
 
     def record_loss(self, publisher: Publisher | None, uri: str, peer: Peer, count: int, reason: str) -> None:
         """Count reliable samples that a peer will not acknowledge. Housekeeping reports them."""
@@ -220,7 +225,11 @@ class TransmitManager:
         writer = writers[message.conduit]
         conduit = writer.conduit
         was_blocked = conduit.datagram_size.is_blocked
-        answer = conduit.acknowledge(peer.index, message, now)
+        with self._lock:
+            # The loss is counted first, because the acknowledgement wakes those who wait for the outcome.
+            if isinstance(message, DiscardAck) and message.is_loss:
+                self._on_losses(peer, conduit.forfeit(peer.index, message))
+            answer = conduit.acknowledge(peer.index, message, now)
         # A cumulative acknowledgement looks the same if the subscriber is only slow.
         if was_blocked and _is_selective(peer, conduit) and not peer.suspended:
             self._update_reachability(peer)
@@ -246,7 +255,7 @@ class TransmitManager:
 
     def due(self) -> float:
         """Return the time at which `housekeep` next has work."""
-        if self._unreachable and any(not peer.expired for peer in self.obstructing()):
+        if self.closing or (self._unreachable and any(not peer.expired for peer in self.obstructing())):
             return -inf
         while self._changed:
             writer, _ = self._changed.popitem()
@@ -255,6 +264,13 @@ class TransmitManager:
             else:
                 self._forget(writer)
         return min(list(self._busy.values()), default=inf)
+
+    def _on_losses(self, peer: Peer, lost: Counter[Origin]) -> None:
+        if lost:
+            self._record(peer, lost, CLOSING)
+            self.closing.append(peer)
+            for each in self._writers.get(peer.index, ()):
+                each.conduit.closing_members.add(peer.index)
 
     def _update_reachability(self, peer: Peer) -> None:
         conduits = [each.conduit for each in self._writers[peer.index]]
@@ -307,12 +323,12 @@ class TransmitManager:
         if len(self._positions) > self._settings.session.max_peers:
             del self._positions[next(iter(self._positions))]
 
-    def _record(self, peer: Peer, lost: Counter[Origin]) -> None:
+    def _record(self, peer: Peer, lost: Counter[Origin], reason: str) -> None:
         by_writer: Counter[tuple[Publisher | None, str]] = Counter()
         for origin, count in lost.items():
             by_writer[origin.publisher, origin.uri] += count
         for (publisher, uri), count in by_writer.items():
-            self.record_loss(publisher, uri, peer, count, peer.reason)
+            self.record_loss(publisher, uri, peer, count, reason)
 
     def _new_writer(
         self, number: int, settings: ConduitSettings, link: Link, first: int | None = None

@@ -27,7 +27,16 @@ from forebay.protocols.conduit.declarations.sample_buffer import SampleBuffer
 from forebay.protocols.conduit.declarations.unicast_subscriber_slots import UnicastSubscriberSlots
 from forebay.protocols.conduit.declarations.zhe_subscriptions import ZheSubscriptions
 from forebay.protocols.conduit.wire.extras import Extra
-from forebay.protocols.conduit.wire.messages import Commit, Data, Declare, Pull, Query, Reply, ResultStatus
+from forebay.protocols.conduit.wire.messages import (
+    Commit,
+    Data,
+    Declare,
+    ForgetSubscriber,
+    Pull,
+    Query,
+    Reply,
+    ResultStatus,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -105,6 +114,15 @@ class DeclarationRegistry:
             self.unicast_slots.settle_all(now)
             self.routing.changed()
         self.add_peer(peer, now)
+
+    def forget_subscriptions(self, peer: Peer, now: float) -> None:
+        """Withdraw the subscriptions of a peer that is closing."""
+        with self.lock:
+            remote = self.remotes.get(peer.index)
+            if remote is not None and remote.peer is peer:
+                for rid in list(remote.subscriptions):
+                    self._receiver.forget(remote, ForgetSubscriber(rid))
+        self.actions.run(now)
 
     def remove_peer(self, peer: Peer) -> None:
         """Remove all declarations of a peer whose session ended."""

@@ -42,6 +42,7 @@ from forebay.protocols.conduit.wire.header import (
     WDATA,
     A,
     C,
+    L,
     M,
     N,
     P,
@@ -213,7 +214,7 @@ def _read_chunk(reader: Reader, conduit: int) -> Data | WriteData:
     raise UnreadableError(f"a message with ID {head & ID_MASK} cannot be fragmented")
 
 
-def _read_discard(reader: Reader, _head: int, conduit: int) -> DiscardAck:
+def _read_discard(reader: Reader, marker: int, conduit: int) -> DiscardAck:
     """Read a DISCARD marker and the acknowledgement that follows it."""
     ranges: list[tuple[int, int]] = []
     first = 0
@@ -223,11 +224,12 @@ def _read_discard(reader: Reader, _head: int, conduit: int) -> DiscardAck:
         if first == stop:
             raise UnreadableError("a range of discarded samples is empty")
         ranges.insert(0, (first, stop))
+    is_loss = bool(marker & L)
     head = reader.octet("the message after the discard marker")
     if head & ID_MASK == ACKNACK:
-        return DiscardAck(_read_acknack(reader, head, conduit), tuple(ranges))
+        return DiscardAck(_read_acknack(reader, head, conduit), tuple(ranges), is_loss)
     if head & ID_MASK == SACK:
-        return DiscardAck(read_selective_ack(reader, head, conduit), tuple(ranges))
+        return DiscardAck(read_selective_ack(reader, head, conduit), tuple(ranges), is_loss)
     raise UnreadableError(f"the message after the discard marker has ID {head & ID_MASK}, and is no acknowledgement")
 
 

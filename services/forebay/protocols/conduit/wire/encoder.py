@@ -38,6 +38,7 @@ from forebay.protocols.conduit.wire.header import (
     WDATA,
     A,
     C,
+    L,
     M,
     N,
     P,
@@ -228,7 +229,7 @@ def _write_locators(out: bytearray, locators: tuple[str, ...]) -> None:
 
 
 def _encode_discard(out: bytearray, message: DiscardAck) -> None:
-    out.append(DISCARD)
+    out.append(DISCARD | L * message.is_loss)
     out += vle(len(message.ranges))
     following = 0
     for first, stop in reversed(message.ranges):

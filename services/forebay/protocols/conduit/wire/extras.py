@@ -80,6 +80,8 @@ class Extra(IntFlag):
     """Acknowledgements that list the samples which no subscriber took."""
     FRAGMENT_RUNS = 256
     """Large TCP frames with many fragments under one header."""
+    LOSSES = 512
+    """Acknowledgements that list the samples which a closing node has not taken."""
 
 
 _KNOWN = Extra(sum(Extra))

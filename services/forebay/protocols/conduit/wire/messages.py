@@ -307,6 +307,8 @@ class DiscardAck(NamedTuple):
     ack: AckNack | SelectiveAck
     ranges: tuple[tuple[int, int], ...]
     """Ascending ranges, each excluding its end, as negative offsets from the number of the acknowledgement."""
+    is_loss: bool = False
+    """Whether the samples were for a subscriber that is closing, so that they are lost rather than unmatched."""
 
     @property
     def conduit(self) -> int:

@@ -147,6 +147,7 @@ EXTENSIONS: dict[str, tuple[str, Message]] = {
         FragmentRun(3, 2, 64, Data(0, True, False, 3, 1, None, b"x" * 65)),
     ),
     "discards": ("1c02000203010f09", DiscardAck(AckNack(0, 9), ((-6, -5), (-2, 0)))),
+    "losses": ("3c0100020f09", DiscardAck(AckNack(0, 9), ((-2, 0),), is_loss=True)),
     "discards before a SACK": ("1c0100011b050000", DiscardAck(SelectiveAck(0, 5), ((-1, 0),))),
     "fragment": ("5203024704020178", Fragment(3, 2, Data(0, True, False, 4, 1, None, b"x"))),
     "fragment by URI": ("5203024904022f610178", Fragment(3, 2, WriteData(0, True, False, 4, "/a", b"x"))),

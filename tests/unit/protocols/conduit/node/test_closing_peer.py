@@ -1,0 +1,93 @@
+"""A closing node does not hold up its senders, and they count exactly the samples that it has not taken."""
+
+import pytest
+
+from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
+from support.conduit.simulated_network import GROUP, Impairments, SimNet, numbered
+
+RID, OTHER = 1, 2
+EARLIER = Extra.SELECTIVE_ACKS | Extra.FRAGMENTS | Extra.DISCARDS
+"""Extensions of a node of 0.9.0."""
+
+
+def start(net, name, group=None, offered=EARLIER | Extra.LOSSES):
+    session = {"extras": Extras(offered, LONG_NUMBER_BITS, 1 << 20)}
+    return net.start(name, group=group, peers=() if name == "source" else ["source"], lease=60, session=session)
+
+
+def subscribe(node, rid=RID):
+    """Subscribe like an embedded node, which refuses samples while it closes."""
+    return node.subscribe(rid, lambda _: 0 if node.node.reception.is_closing else None)
+
+
+def lost(node):
+    return sum(each.count for each in node.listener.failures)
+
+
+@pytest.mark.parametrize("group", [None, GROUP])
+@pytest.mark.parametrize(("count", "size"), [(200, 1000), (20, 10_000)])
+def test_other_subscriber_gets_everything_while_a_node_closes(group, count, size):
+    net = SimNet(impairments=Impairments(0.05, 0.02, (0.01, 0.03)))
+    source, healthy, closing = (start(net, name, group) for name in ("source", "healthy", "closing"))
+    publisher = source.publish(RID)
+    subscribe(healthy)
+    subscribe(closing)
+    net.run(10)
+    samples = numbered(count, size)
+    source.write(publisher, *samples)
+    receipt = source.node.receipt(publisher)
+    net.run_until(lambda: closing.received[RID])
+    closing.node.reception.is_closing = True
+    net.run_until(lambda: receipt.settled, limit=30)
+    source.write(publisher, b"not for the closing node")
+    net.run(5)
+    assert healthy.received[RID] == [*samples, b"not for the closing node"]
+    assert lost(source) == count - len(closing.received[RID]) > 0
+    assert receipt.lost
+    assert not source.listener.discards
+
+
+def test_receipt_waits_for_the_samples_in_flight_to_a_closing_node():
+    net = SimNet(impairments=Impairments(delay=(0.3, 0.3)))
+    source, closing = start(net, "source"), start(net, "closing")
+    first, second = source.publish(RID), source.publish(OTHER)
+    subscribe(closing)
+    subscribe(closing, OTHER)
+    net.run(10)
+    closing.node.reception.is_closing = True
+    source.write(first, b"lost")
+    net.run(0.3)
+    source.write(second, b"in flight")
+    net.run_until(lambda: lost(source))
+    assert source.write(second, b"for nobody").unmatched == 1
+    receipt = source.node.receipt(second)
+    net.run_until(lambda: receipt.settled)
+    assert source.node.publisher(second).lost == 1
+
+
+def test_samples_for_a_subscription_that_had_ended_before_are_only_unmatched():
+    net = SimNet(impairments=Impairments(delay=(0.3, 0.3)))
+    source, closing = start(net, "source"), start(net, "closing")
+    publisher, subscription = source.publish(RID), subscribe(closing)
+    net.run(10)
+    closing.node.unsubscribe(subscription, net.now)
+    closing.node.reception.is_closing = True
+    source.write(publisher, b"late")
+    net.run(5)
+    assert (source.node.publisher(publisher).discarded, lost(source)) == (1, 0)
+
+
+def test_earlier_release_gets_no_acknowledgement_and_reports_the_loss_when_the_session_ends():
+    net = SimNet()
+    source, closing = start(net, "source", offered=EARLIER), start(net, "closing")
+    publisher = source.publish(RID)
+    subscribe(closing)
+    net.run(2)
+    closing.node.reception.is_closing = True
+    source.write(publisher, b"refused")
+    net.run(2)
+    assert not source.node.settled
+    closing.node.shutdown()
+    net.pump(closing)
+    net.run(1)
+    assert lost(source) == 1
