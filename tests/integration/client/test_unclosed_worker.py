@@ -12,8 +12,10 @@ from support.common.processes import Forked, Running
 
 pytestmark = pytest.mark.quick
 
+SCRIPT = pytest.param("script", marks=pytest.mark.slow)
 
-@pytest.fixture(params=["fork", pytest.param("script", marks=pytest.mark.slow)])
+
+@pytest.fixture(params=["fork", SCRIPT])
 def run(request, broker, shared_store, tmp_path):
     """Return a function that runs a program, and returns the jobs done, the number left in the queue, and the log."""
     queue = f"exports-{uuid4()}"
@@ -54,16 +56,35 @@ def test_job_on_its_last_attempt_finishes_with_its_pool_and_files_and_the_next_k
 def test_job_that_runs_into_the_cleanup_stays_in_the_queue(run, program):
     done, left, log = run(program)
     assert (done, left) == ([], 2)
-    assert log.count(UNFINISHED) == 1
+    assert len(log.splitlines()) == 1
+    assert UNFINISHED in log
     assert "messages=1" in log
 
 
-def test_exit_hook_that_closes_the_worker_finishes_a_job_of_any_length(run):
-    assert run(unclosed_programs.exit_hook_closes_the_worker) == (["first"], 1, "")
+@pytest.mark.parametrize(
+    "program",
+    [
+        unclosed_programs.exit_hook_closes_the_worker,
+        unclosed_programs.exit_hook_stops_and_joins_the_worker,
+        unclosed_programs.exit_hook_is_older_than_the_temporary_directory,
+    ],
+)
+def test_exit_hook_that_ends_the_worker_finishes_a_job_of_any_length(run, program):
+    assert run(program) == (["first"], 1, "")
+
+
+@pytest.mark.parametrize("run", [SCRIPT], indirect=True)
+def test_job_in_a_child_process_finishes_before_its_daemonic_helper_is_terminated(run):
+    assert run(unclosed_programs.worker_runs_in_a_child) == (["first"], 1, "")
 
 
 @pytest.mark.parametrize(
-    "program", [unclosed_programs.thread_outlives_the_main_thread, unclosed_programs.pool_task_outlives_the_main_thread]
+    "program",
+    [
+        unclosed_programs.thread_outlives_the_main_thread,
+        unclosed_programs.pool_task_outlives_the_main_thread,
+        unclosed_programs.exit_hook_waits_for_a_further_job,
+    ],
 )
-def test_worker_takes_jobs_until_the_last_thread_has_ended(run, program):
+def test_worker_takes_jobs_until_the_last_thread_and_hook_have_ended(run, program):
     assert run(program) == (["first", "second"], 0, "")

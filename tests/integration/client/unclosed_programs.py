@@ -4,11 +4,12 @@ Each finds the jobs `first` and `second` in its queue, and creates a file in the
 """
 
 import atexit
-import shutil
+import multiprocessing
 import sys
 import tempfile
 import threading
 import time
+import weakref
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -17,6 +18,8 @@ from forebay.client.sync import worker as worker_module
 
 CLEANUP_SECONDS = 0.1
 """Longer than Python's cleanup, or an acknowledgement, usually takes. If it is not, a test only misses a fault."""
+EARLY_HOOKS = []
+"""Run by a hook that was registered before any temporary directory was created."""
 
 
 class Exporter:
@@ -24,10 +27,11 @@ class Exporter:
 
     def __init__(self, address, queue, directory):
         self.store = SyncStore(address, timeout=None)
+        self.address = address
         self.queue = queue
         self.directory = directory
-        self.scratch = Path(tempfile.mkdtemp(dir=directory))
-        atexit.register(shutil.rmtree, self.scratch)
+        self._scratch = tempfile.TemporaryDirectory(dir=directory)
+        self.scratch = Path(self._scratch.name)
         self.started = threading.Semaphore(0)
 
     def start(self, handler):
@@ -68,7 +72,7 @@ def job_needs_a_pool(exporter):
         time.sleep(CLEANUP_SECONDS)
         pool.submit(exporter.export, job).result()
 
-    worker_module.RESUME_SECONDS = 60
+    worker_module.PAUSE_SECONDS = 60
     pool, has_started = ThreadPoolExecutor(), threading.Event()
     pool.submit(int).result()
     worker = exporter.start(handle)
@@ -84,10 +88,10 @@ def _outlast_the_wait(exporter, settle):
         is_cleaning_up.set()
         time.sleep(CLEANUP_SECONDS)
 
-    worker_module.RESUME_SECONDS = CLEANUP_SECONDS / 2
+    worker_module.PAUSE_SECONDS = CLEANUP_SECONDS / 2
     is_cleaning_up = threading.Event()
     exporter.start(handle)
-    atexit.register(clean_up)
+    weakref.finalize(sys, clean_up)  # as for a temporary directory
 
 
 def handler_returns_too_late(exporter):
@@ -112,6 +116,67 @@ def exit_hook_closes_the_worker(exporter):
     atexit.register(is_cleaning_up.set)
 
 
+def exit_hook_stops_and_joins_the_worker(exporter):
+    def stop_and_join():
+        is_cleaning_up.set()
+        worker.stop()
+        runner.join()
+
+    def handle(job):
+        exporter.started.release()
+        _export_after(exporter, is_cleaning_up)(job)
+
+    worker_module.HANDOVER_SECONDS = worker_module.PAUSE_SECONDS = 0
+    is_cleaning_up = threading.Event()
+    worker = exporter.store.worker(exporter.queue, handle)
+    runner = threading.Thread(target=worker.run, daemon=True)
+    runner.start()
+    exporter.started.acquire()
+    atexit.register(stop_and_join)
+
+
+def exit_hook_is_older_than_the_temporary_directory(exporter):
+    worker_module.HANDOVER_SECONDS = 0
+    is_cleaning_up = threading.Event()
+    EARLY_HOOKS.extend([is_cleaning_up.set, exporter.start(_export_after(exporter, is_cleaning_up)).close])
+
+
+def exit_hook_waits_for_a_further_job(exporter):
+    def handle(job):
+        has_started.wait()
+        if job.body == b"first":
+            _wait_until_suspended(worker)
+        exporter.export(job)
+
+    worker_module.PAUSE_SECONDS = 0
+    has_started = threading.Event()
+    worker = exporter.start(handle)
+    has_started.set()
+    atexit.register(exporter.started.acquire)
+
+
+def _work_with_a_daemonic_helper(*arguments):
+    def handle(job):
+        has_started.wait()
+        _wait_until_suspended(worker)
+        if helper.is_alive():
+            exporter.export(job)
+
+    worker_module.HANDOVER_SECONDS = worker_module.PAUSE_SECONDS = worker_module.REPORT_SECONDS = 600
+    exporter, has_started = Exporter(*arguments), threading.Event()
+    helper = multiprocessing.get_context("spawn").Process(target=time.sleep, args=(600,), daemon=True)
+    helper.start()
+    worker = exporter.start(handle)
+    has_started.set()
+
+
+def worker_runs_in_a_child(exporter):
+    arguments = exporter.address, exporter.queue, exporter.directory
+    child = multiprocessing.get_context("spawn").Process(target=_work_with_a_daemonic_helper, args=arguments)
+    child.start()
+    child.join()
+
+
 def thread_outlives_the_main_thread(exporter):
     def go_on():
         threading.main_thread().join()
@@ -129,7 +194,7 @@ def pool_task_outlives_the_main_thread(exporter):
         has_main_thread_ended.set()
         exporter.started.acquire()
 
-    worker_module.RESUME_SECONDS = 0
+    worker_module.PAUSE_SECONDS = 0
     has_main_thread_ended = threading.Event()
     worker = exporter.start(_export_after(exporter, has_main_thread_ended))
     ThreadPoolExecutor().submit(go_on)
@@ -137,12 +202,13 @@ def pool_task_outlives_the_main_thread(exporter):
 
 def run(program, *arguments):
     worker_module.HANDOVER_SECONDS = worker_module.STEP_SECONDS = 600  # longer than any test may wait
+    atexit.register(lambda: [hook() for hook in EARLY_HOOKS])
     globals()[program](Exporter(*arguments))
 
 
 def run_in_fork(*arguments):
     """Run a program, and then end as Python ends a script."""
-    worker_module.RETURN_SECONDS = 0
+    worker_module.REPORT_SECONDS = 0
     run(*arguments)
     threading._shutdown()
     atexit._run_exitfuncs()

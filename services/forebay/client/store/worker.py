@@ -143,9 +143,18 @@ class Worker:
             self._inbox.hold()
 
     def _resume(self) -> None:
+        if self._ended:
+            return
         self._is_suspended = False
         self._inbox.release()
         self._wakeup.set()
+
+    async def _abandon(self) -> None:
+        """Give up the running jobs, so that no later outcome of their handlers counts."""
+        self._ended = True
+        for job in self._jobs:
+            job.cancel()
+        await asyncio.wait(self._jobs)
 
     @property
     def _abandoned(self) -> bool:
@@ -213,9 +222,7 @@ class Worker:
             self._threads.close()
         if self._jobs:
             log.warning("stopping before all jobs have finished; they return to the queue", jobs=len(self._jobs))
-            for job in self._jobs:
-                job.cancel()
-            await asyncio.wait(self._jobs)
+            await self._abandon()
 
     def _as_job(self, delivery: Delivery) -> Delivery:
         if run := delivery._job:

@@ -1,9 +1,8 @@
 """Runs a worker beside the threads of a program that does not use asyncio."""
 
 import asyncio
-import atexit
 import sys
-from collections.abc import Callable, Coroutine
+from collections.abc import Awaitable, Callable
 from concurrent.futures import Future, wait
 from contextlib import suppress
 from contextvars import ContextVar
@@ -13,14 +12,14 @@ from typing import Self
 from forebay.client.errors import ClientError, ClosedError
 from forebay.client.store.worker import Worker
 from forebay.client.sync.background import LOOP, SIGNAL_POLL_SECONDS
-from forebay.client.sync.program_end import call_before_cleanup
+from forebay.client.sync.program_end import call_before_child_cleanup, call_before_cleanup, call_before_finalizers
 from forebay.runtime.ending import HANDOVER_SECONDS, hand_over, log_unfinished, until
 from forebay.util.library_log import LibraryLogger
 
-RESUME_SECONDS = 0.5
-"""Suspended workers continue if Python is still waiting for its thread pools after this time."""
-RETURN_SECONDS = 0.5
-"""Time for returning the jobs that have not started, when a program ends without waiting for all results."""
+PAUSE_SECONDS = 0.5
+"""Longer than Python usually takes from the end of the last thread to that of the program's exit hooks."""
+REPORT_SECONDS = 0.5
+"""Time for sending results and returning jobs, when a program ends without waiting for the store."""
 STEP_SECONDS = 3 * HANDOVER_SECONDS
 """Limit on a step of a program's end. Only a handler that blocks the event loop makes one take so long."""
 
@@ -59,6 +58,7 @@ class SyncWorker:
         if self._ended is not None:
             raise ClosedError("a worker runs only once: create another")
         self._ended = asyncio.run_coroutine_threadsafe(self._run(), LOOP.get())
+        call_before_child_cleanup(_pause_workers)
         _RUNNING.add(self)
         self._ended.add_done_callback(lambda _: _RUNNING.discard(self))
 
@@ -83,8 +83,6 @@ class SyncWorker:
         """
         self._is_closing = True
         self.stop()
-        if self._worker._is_suspended:  # An exit hook of the program wants the jobs to finish.
-            LOOP.get().call_soon_threadsafe(self._worker._resume)
         if error := self._wait():
             raise error
 
@@ -98,25 +96,29 @@ class SyncWorker:
             wait([self._ended], SIGNAL_POLL_SECONDS)
         return self._ended.result()
 
-    def _allowed(self, seconds: float) -> float:
-        """Return 0 instead of `seconds` if an exception has ended the program, or it has abandoned a `close`."""
-        return 0.0 if self._is_closing or hasattr(sys, "last_value") else seconds
+    def _time_for_jobs(self) -> float:
+        """Return 0 if an exception has ended the program, or it has abandoned a `close`."""
+        return 0.0 if self._is_closing or hasattr(sys, "last_value") else HANDOVER_SECONDS
 
-    async def _suspend(self, seconds: float) -> None:
+    async def _pause(self) -> None:
+        """Let the running jobs finish, and start no other unless a hook, a pool task or a child keeps Python alive."""
         if not self._worker._is_suspended:
-            await self._worker._suspend(self._allowed(seconds))
+            await self._worker._suspend(self._time_for_jobs())
+            await hand_over(self._worker._consumer._settle_jobs(), REPORT_SECONDS)
+            asyncio.get_running_loop().call_later(PAUSE_SECONDS, self._worker._resume)
 
-    async def _finish(self, seconds: float) -> None:
-        self.stop()
-        await self._suspend(seconds)
-        reporting = 0.0 if self._worker.running_jobs else self._allowed(seconds)
-        await hand_over(until(lambda: self._ended is None or self._ended.done()), max(reporting, RETURN_SECONDS))
-
-    def _log_running_jobs(self) -> None:
+    async def _finish(self) -> None:
+        """Stop, and return to the queue the jobs that would run into Python's cleanup."""
+        if not self._worker._is_suspended:
+            await self._worker._suspend(self._time_for_jobs())
+        unfinished = self._worker.running_jobs
         problem = "jobs were still running, so they return to the queue"
-        log_unfinished(
-            "worker", self._worker.running_jobs, problem, "call the worker's `close` before the program ends"
-        )
+        log_unfinished("worker", unfinished, problem, "call the worker's `close` before the program ends")
+        if unfinished:
+            await self._worker._abandon()
+        self.stop()
+        seconds = REPORT_SECONDS if unfinished else max(REPORT_SECONDS, self._time_for_jobs())
+        await hand_over(until(lambda: self not in _RUNNING), seconds)
 
     async def _run(self) -> BaseException | None:
         """Return an error instead of raising it, because a handler's `SystemExit` would end the shared loop."""
@@ -129,54 +131,16 @@ class SyncWorker:
         return None
 
 
-class _ProgramEnd:
-    """Gives the jobs of unclosed workers time before Python's cleanup, and acknowledges none that runs into it."""
+def _for_each_worker(step: Callable[[SyncWorker], Awaitable[None]]) -> None:
+    async def run_together() -> None:
+        await asyncio.gather(*map(step, list(_RUNNING)))
 
-    def __init__(self) -> None:
-        self._resuming: asyncio.TimerHandle | None = None
-        self.stopped: list[SyncWorker] = []
-
-    async def suspend(self) -> None:
-        """Let the running jobs finish. Do not stop the workers yet, because a task in a thread pool may use them."""
-        workers = list(_RUNNING)
-        await asyncio.gather(*(each._suspend(HANDOVER_SECONDS) for each in workers))
-        self._resuming = asyncio.get_running_loop().call_later(RESUME_SECONDS, self._resume, workers)
-
-    async def finish(self, *, may_wait: bool = True) -> None:
-        """Stop the workers. Those that are not suspended first get time for their running jobs."""
-        seconds = HANDOVER_SECONDS if may_wait else 0.0
-        if self._resuming:
-            self._resuming.cancel()
-        workers = list(_RUNNING)
-        _RUNNING.difference_update(workers)
-        self.stopped += workers
-        await asyncio.gather(*(each._finish(seconds) for each in workers))
-
-    def _resume(self, workers: list[SyncWorker]) -> None:
-        for each in workers:
-            each._worker._resume()
+    if _RUNNING:
+        with suppress(ClientError, TimeoutError):
+            loop = LOOP.get()  # It raises in a forked process, whose workers are those of its parent.
+            asyncio.run_coroutine_threadsafe(run_together(), loop).result(STEP_SECONDS)
 
 
-def _run_step(step: Callable[[], Coroutine[None, None, None]]) -> None:
-    if not _RUNNING:
-        return
-    with suppress(ClientError, TimeoutError):
-        loop = LOOP.get()  # It raises in a forked process, whose workers are those of its parent.
-        running = asyncio.run_coroutine_threadsafe(step(), loop)
-        try:
-            running.result(STEP_SECONDS)
-        finally:
-            running.cancel()
-
-
-_END = _ProgramEnd()
-call_before_cleanup(partial(_run_step, _END.suspend), partial(_run_step, _END.finish))
-
-
-@atexit.register
-def _log_unfinished_jobs() -> None:
-    """Log the jobs that are left after the program's own hooks, which may have closed their workers."""
-    # Workers still run only if Ctrl-C has interrupted the steps above, or if this module was imported during them.
-    _run_step(partial(_END.finish, may_wait=False))
-    while _END.stopped:
-        _END.stopped.pop()._log_running_jobs()
+_pause_workers = partial(_for_each_worker, SyncWorker._pause)
+call_before_cleanup(_pause_workers)
+call_before_finalizers(partial(_for_each_worker, SyncWorker._finish))
