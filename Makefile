@@ -109,8 +109,9 @@ CHANGES = PYTHONPATH="$(CURDIR)/tests" $(BIN)/python -m support.changes
 
 .PHONY: test-changed
 test-changed: venv ## Run the quick and then the slow tests that the changes since their last pass can affect; TIER=quick stops after the first
+	$(if $(filter-out quick slow,$(TIER)),$(error TIER is '$(TIER)': use quick or slow))
 	@$(if $(filter slow,$(TIER)),,FEW_EXAMPLES=1 $(CHANGES).run_changed quick --workers $(QUICK_WORKERS))
-	@$(if $(filter quick,$(TIER)),,$(CHANGES).run_changed $(or $(TIER),slow) --workers $(ALL_WORKERS))
+	@$(if $(filter quick,$(TIER)),,$(CHANGES).run_changed slow --workers $(ALL_WORKERS))
 
 .PHONY: mutate
 mutate: venv ## Try COUNT (40) wrong changes of the lines in PATHS that differ from BASE (the last release) against the quick tests

@@ -7,7 +7,7 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO
@@ -15,6 +15,17 @@ from typing import IO
 from support.changes import byte_code
 
 TEST_DIRECTORIES = ("tests/unit/", "tests/integration/", "tests/compat/")
+
+
+def run_tool(main: Callable[[], None]) -> None:
+    """Run a tool so that it cleans up after each signal that ends it."""
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.default_int_handler)
+    sys.stdout.reconfigure(line_buffering=True)
+    try:
+        main()
+    except KeyboardInterrupt:
+        sys.exit("Interrupted. The map keeps the test files that have passed.")
 
 
 def git(*arguments: str) -> str:
@@ -53,6 +64,7 @@ class Checkout:
         (directory / "wanted.json").write_text(json.dumps(wanted))
         variables = {byte_code.PREFIX_VARIABLE: self.state / "byte-code", byte_code.RUN_VARIABLE: directory}
         command = [sys.executable, "-m", "pytest", "-p", "support.changes.recorder", *arguments]
+        variables["PYTEST_ADDOPTS"] = ""  # The map would take a deselected test for one that has passed.
         process = subprocess.Popen(
             command, env=os.environ | variables, stdin=subprocess.DEVNULL, stdout=output, stderr=output, process_group=0
         )

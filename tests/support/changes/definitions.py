@@ -50,7 +50,7 @@ class Module:
                     yield Definition(f"{self._name}.{node.name}", ast.unparse(node))
                 case _:
                     if isinstance(node, ast.ClassDef) and self._has_probes:
-                        node.body = [member for member in node.body if not _is_plain_method(member)]
+                        node.body = list(map(_without_plain_method, node.body))
                     for name in [f"{self._name}.{each}" for each in _defined(node)] or [self._name]:
                         yield Definition(name, ast.unparse(node), set(self._uses_of(node)))
 
@@ -59,8 +59,9 @@ class Module:
             match node:
                 case ast.Name(name):
                     yield self._imports.get(name, f"{self._name}.{name}")
-                case ast.Attribute(ast.Name(owner), name) if owner in self._imports:
-                    yield f"{self._imports[owner]}.{name}"
+                case ast.Attribute(ast.Name() | ast.Attribute() as owner, name):
+                    if module := self._imports.get(ast.unparse(owner)):
+                        yield f"{module}.{name}"
                 case ast.Constant(str(text)) if "." in text:
                     yield text.rpartition("/")[2]  # It may name a program, as a module or as a file.
 
@@ -80,5 +81,7 @@ def _defined(node: ast.stmt) -> list[str]:
     return []
 
 
-def _is_plain_method(node: ast.stmt) -> bool:
-    return isinstance(node, FUNCTIONS) and PLAIN_DECORATORS.issuperset(map(ast.unparse, node.decorator_list))
+def _without_plain_method(node: ast.stmt) -> ast.stmt:
+    """Keep only the name of a method. No probe shows who would run one that newly overrides another."""
+    is_plain = isinstance(node, FUNCTIONS) and PLAIN_DECORATORS.issuperset(map(ast.unparse, node.decorator_list))
+    return ast.Expr(ast.Constant(node.name)) if is_plain else node

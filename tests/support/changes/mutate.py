@@ -12,7 +12,7 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
-from support.changes.checkout import Checkout, git
+from support.changes.checkout import Checkout, git, run_tool
 from support.changes.definitions import PRODUCT
 from support.changes.mutants import Mutant, mutants_of
 from support.changes.reach_map import Line, ReachMap, run_outdated_tests
@@ -139,8 +139,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    sys.stdout.reconfigure(line_buffering=True)
-    try:
-        main()
-    except KeyboardInterrupt:
-        sys.exit("Interrupted.")
+    run_tool(main)

@@ -79,7 +79,7 @@ def run_outdated_tests(
         path for path in checkout.test_files() if tier != "quick" or may_have_quick_tests(path, checkout.files[path])
     ]
     outdated = [path for path in files if path not in reach_map.reaches]
-    print(f"Running the {tier} tests of {len(outdated)} of {len(files)} files", flush=True)
+    print(f"Running the {tier} tests of {len(outdated)} of {len(files)} files")
     probes = _place_probes(checkout, reach_map.lines)
     status = pytest.ExitCode.OK
     with TemporaryDirectory() as name:

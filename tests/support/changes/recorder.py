@@ -37,6 +37,8 @@ class Recorder:
         self._root = f"{root}{os.sep}"
         self._logs: defaultdict[str, FileLog] = defaultdict(FileLog)
         self._read: set[str] = set()
+        self._imported: dict[str, list[int]] = {}
+        """The probes that each file has run while it was imported."""
         self._shared_fixtures: dict[str, tuple[list[int], set[str]]] = {}
         self._seconds = 0.0
         self._left: Counter[str] = Counter()
@@ -67,7 +69,7 @@ class Recorder:
 
     def pytest_collectreport(self, report: pytest.CollectReport) -> None:
         if (file := file_of(report.nodeid)).endswith(".py"):
-            self._drain(file)
+            self._imported[file] = self._drain(file) + self._imported.get(file, [])
             self._logs[file].has_passed &= report.passed
 
     def pytest_collection_finish(self, session: pytest.Session) -> None:
@@ -77,9 +79,9 @@ class Recorder:
 
     @pytest.hookimpl(wrapper=True)
     def pytest_fixture_setup(self, fixturedef: pytest.FixtureDef):
-        """Keep what a shared fixture runs, since it counts for every file that uses the fixture."""
+        """Keep what a shared fixture runs, since it counts for every test that uses the fixture."""
         result = yield
-        if fixturedef.scope in ("package", "session"):
+        if fixturedef.scope != "function":
             self._shared_fixtures[fixturedef.argname] = _hits(), set(self._read)
         return result
 
@@ -92,9 +94,11 @@ class Recorder:
         self._seconds = 0.0
         result = yield
         file = file_of(item.nodeid)
-        self._logs[file].tests[item.nodeid] = self._seconds, self._drain(file)
+        probes = {*self._drain(file), *self._imported.get(file, ())}
         for name in self._shared_fixtures.keys() & item.fixturenames:
             self._add(file, *self._shared_fixtures[name])
+            probes.update(self._shared_fixtures[name][0])
+        self._logs[file].tests[item.nodeid] = self._seconds, list(probes)
         self._left[file] -= 1
         if not self._left[file]:
             self._write(file)

@@ -1,9 +1,8 @@
 """`make test-changed`: runs the tests of a tier that have not passed since a change that can affect them."""
 
 import argparse
-import sys
 
-from support.changes.checkout import Checkout
+from support.changes.checkout import Checkout, run_tool
 from support.changes.reach_map import TIERS, run_outdated_tests
 
 
@@ -16,7 +15,4 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    try:
-        main()
-    except KeyboardInterrupt:
-        sys.exit("Interrupted. The next run continues from here.")
+    run_tool(main)

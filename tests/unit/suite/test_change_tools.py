@@ -24,6 +24,17 @@ def test_limit():
     program = "from server import admit; assert admit(9, []) and not admit(10, [])"
     subprocess.run([sys.executable, "-c", program], check=True)
 """
+SHARED_FIXTURE_TESTS = """
+import pytest, server
+
+@pytest.fixture(scope="module")
+def log():
+    server.admit(1, entries := [])
+    return entries
+
+def test_first(log): pass
+def test_log(log): assert log == [1]
+"""
 FILES = {
     ".gitignore": "build\n.pytest_cache\n__pycache__\n",
     "pytest.ini": "[pytest]\naddopts = --disable-plugin-autoload -p xdist -p timeout -v\nmarkers = slow\n",
@@ -38,6 +49,7 @@ FILES = {
 class Project:
     def __init__(self, root):
         self.root = root
+        self.environment = {"PATH": os.environ["PATH"], "PYTHONPATH": f"{TESTS}:{root}/services"}
         for name, text in FILES.items():
             self.write(name, text)
         identity = "-c", "user.name=test", "-c", "user.email=test@example.com"
@@ -50,9 +62,8 @@ class Project:
         (self.root / name).write_text(text)
 
     def run(self, tool, *arguments):
-        environment = {"PATH": os.environ["PATH"], "PYTHONPATH": f"{TESTS}:{self.root}/services"}
         command = [sys.executable, "-m", f"support.changes.{tool}", *arguments]
-        return subprocess.run(command, cwd=self.root, env=environment, capture_output=True, text=True, check=False)
+        return subprocess.run(command, cwd=self.root, env=self.environment, capture_output=True, text=True, check=False)
 
     def tests_run(self, *arguments, status=0):
         result = self.run("run_changed", *arguments)
@@ -107,6 +118,16 @@ def test_mutate_lists_the_lines_and_mutants_that_no_test_notices_and_leaves_no_m
     assert (project.root / "services/server.py").read_text() == SERVER
     project.write("tests/unit/test_server.py", SERVER_TEST + "# changed\n")
     assert project.tests_run("quick") == ["test_limit"]
+
+
+def test_line_of_a_shared_fixture_counts_for_each_test_that_uses_it(project):
+    project.write("tests/unit/test_server.py", SHARED_FIXTURE_TESTS)
+    assert "caught   services/server.py:3  by tests/unit/test_server.py::test_log" in project.mutate().stdout
+
+
+def test_options_in_the_environment_deselect_nothing(project):
+    project.environment["PYTEST_ADDOPTS"] = "-k test_name"
+    assert project.tests_run("quick") == ["test_limit", "test_name"]
 
 
 def test_mutate_fails_if_a_test_fails_without_a_mutant(project):

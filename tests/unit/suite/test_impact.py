@@ -46,6 +46,15 @@ def test_field_affects_the_files_that_import_its_class():
     assert affected_by(LIMITS, "int = 3", "int = 4") == {"services/app/other.py"}
 
 
+def test_new_method_affects_the_files_that_import_its_class():
+    assert affected_by(LIMITS, "def grow", "def __eq__") == {"services/app/other.py"}
+
+
+def test_constant_is_followed_through_the_full_name_of_its_module():
+    files = FILES | {"tests/unit/test_full.py": "import app.limits\ndef test():\n    assert app.limits.OTHER\n"}
+    assert affected_by(LIMITS, "OTHER = 1", "OTHER = 2", files) == {"services/app/other.py", "tests/unit/test_full.py"}
+
+
 def test_removed_file_affects_those_that_import_it():
     remaining = {path: text for path, text in FILES.items() if path != "services/app/queue.py"}
     assert affected_files(FILES, remaining) == {"services/app/queue.py", "services/app/caller.py"}
@@ -62,7 +71,7 @@ def test_function_of_a_program_affects_the_tests_that_name_the_program():
 
 def test_any_change_of_the_product_affects_a_test_that_lists_its_names():
     files = FILES | {"tests/unit/test_names.py": "def test():\n    assert package.__all__\n"}
-    assert affected_by(LIMITS, "grow", "enlarge", files) == {"tests/unit/test_names.py"}
+    assert affected_by(LIMITS, "return 1", "return 2", files) == {"tests/unit/test_names.py"}
 
 
 def test_page_affects_all_pages():
