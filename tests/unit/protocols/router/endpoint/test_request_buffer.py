@@ -1,5 +1,7 @@
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.request_buffer import MAX_UNACKNOWLEDGED, RECEIPT_BATCH_SECONDS, RequestBuffer
+from forebay.protocols.router.events import Failure
+from forebay.protocols.router.message import Header, Message
 from forebay.protocols.router.outbox import Outbox, OutboxSettings
 
 
@@ -159,3 +161,15 @@ def test_many_registrations_are_split_and_sent_before_other_traffic():
         outgoing.birth(f"t{number}", number)
     outgoing.signal("t1499@x", "b@x", pb.SIGNAL_KIND_XON)
     assert [(len(each.births), len(each.freight.signals)) for each in drained(outgoing)] == [(1000, 0), (500, 1)]
+
+
+def test_receipt_of_a_parcel_does_not_overtake_the_failure_of_its_message():
+    outgoing = RequestBuffer(300_000)
+    outgoing.received(parcel(1))
+    outgoing.settled(Message(Header("a@x", "b@x", 7, 4, 0), 3, "m", b""), Failure("skal-drop-rejected", ""))
+    outgoing.received(parcel(3))
+    outgoing.flush_receipts()
+
+    receipts = [(each.outcome, each.first, each.count) for each in outgoing.take(0.0).freight.receipts]
+
+    assert receipts == [(pb.OUTCOME_RECEIVED, 1, 2), (pb.OUTCOME_SHUTDOWN, 3, 1), (pb.OUTCOME_RECEIVED, 3, 2)]
