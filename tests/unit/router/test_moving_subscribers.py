@@ -1,15 +1,12 @@
 """What a subscriber gets while its router stops, and what waits for its next subscription. Time is virtual."""
 
 import asyncio
-import math
 from collections import Counter
-from types import SimpleNamespace
 
 import pytest
 
 from forebay.client.router import DroppedError, Flag, OutcomeUnknownError
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.router.gateway import unacknowledged
 from support.router.virtual import now, scenario, settle
 
 WORK_SECONDS = 8
@@ -77,32 +74,99 @@ async def test_one_long_job_makes_no_request_time_out(domain, recipient, long_na
 
 @either_address
 @scenario(routers=2)
-async def test_messages_that_the_subscriber_handles_quickly_do_not_wait_for_a_long_job(domain, recipient):
-    worker, shop = await begin(domain, recipient, QUICK | {"export": 7.9})
+async def test_message_waits_for_the_next_subscription_however_quick_its_name_has_been(domain, recipient):
+    seconds = dict(QUICK)
+    worker, shop = await begin(domain, recipient, seconds, is_sequential=True, prefetch=8)
     await shop.send("lookup")
+    seconds["export"] = 12
     export = shop.send("export")
     await start_stopping(domain)
 
-    for _ in range(7):
-        async with asyncio.timeout(0.2):
-            await asyncio.gather(*(shop.send("lookup") for _ in range(3)))
-        await asyncio.sleep(0.9)
+    await shop.send("lookup", b"late")
 
-    assert worker.router is domain.routers[0]
+    assert [message.body for message in worker.received].count(b"late") == 1
+    assert isinstance(export.exception(), OutcomeUnknownError)
+
+
+@pytest.mark.parametrize("prefetch", [0, 1, 8])
+@pytest.mark.parametrize("at", [0, 1], ids=["process at the same router", "process at another router"])
+@scenario(routers=2)
+async def test_requests_go_to_a_member_that_is_not_stopping(domain, prefetch, at):
+    async def answer(thread, request):
+        await asyncio.sleep(0.15)
+        thread.reply(request, "done")
+
+    first, shop = await begin(domain, "pool", QUICK | {"export": 7}, is_sequential=True, prefetch=prefetch)
+    await shop.ask("lookup")
+    export = shop.send("export")
+    await settle()
+    (await domain.thread("member", answer, at=at)).join("pool")
+    await start_stopping(domain)
+
+    await repeat(shop.ask, "lookup", 15, 0.1)
+
+    assert first.names == ["lookup", "export"]
     await export
 
 
-@either_address
-@pytest.mark.parametrize(
-    ("name", "is_known"), [("export", False), ("report", False), ("report", True)], ids=["same", "unknown", "known"]
-)
 @scenario(routers=2)
-async def test_job_that_could_outlast_the_router_waits_for_the_next_subscription(domain, recipient, name, is_known):
+async def test_members_that_all_stop_go_on_answering(domain):
+    await domain.worker(QUICK | {"export": 7}, name="second", groups=["pool"])
+    _, shop = await begin(domain, "pool", QUICK | {"export": 7})
+    exports = [shop.thread.send_confirmed(name, "export") for name in ("catalog", "second")]
+    await start_stopping(domain)
+
+    await asyncio.gather(shop.ask("lookup", seconds=1), *exports)
+
+
+@scenario(routers=2)
+async def test_request_does_not_wait_at_a_full_subscriber_for_which_another_member_appears(domain):
+    _, shop = await begin(domain, "pool", QUICK | {"export": 7}, prefetch=1)
+    await shop.ask("lookup")
+    export = shop.send("export")
+    await start_stopping(domain)
+    routed = domain.routers[0].node.switch.messages
+
+    lookup = shop.ask("lookup")
+    await asyncio.sleep(1)
+    await domain.worker(QUICK, domain.routers[1], groups=["pool"])
+
+    await lookup
+    assert domain.routers[0].node.switch.messages - routed == 1
+    await export
+
+
+@scenario(routers=2)
+async def test_only_member_gets_a_returned_request_as_soon_as_it_has_capacity(domain):
+    _, shop = await begin(domain, "pool", {"lookup": 0.2, "export": 7}, prefetch=2)
+    other = Shop(await domain.thread("other"), "pool")
+    export = shop.send("export")
+    await start_stopping(domain)
+
+    await asyncio.gather(shop.ask("lookup", seconds=0.7), other.ask("lookup", seconds=0.7))
+
+    await export
+
+
+@scenario(routers=2)
+async def test_only_member_answers_although_it_has_returned_a_job_of_another_sender(domain):
+    _, shop = await begin(domain, "pool", QUICK | {"export": 7})
+    other = Shop(await domain.thread("other"), "pool")
+    export = shop.send("export")
+    await start_stopping(domain)
+    returned = other.send("lookup")
+    await settle()
+
+    await asyncio.gather(shop.ask("lookup"), returned, export)
+
+
+@either_address
+@pytest.mark.parametrize("name", ["export", "report"])
+@scenario(routers=2)
+async def test_job_that_could_outlast_the_router_waits_for_the_next_subscription(domain, recipient, name):
     seconds = {"export": 0.01, "report": 6}
     worker, shop = await begin(domain, recipient, seconds, prefetch=8)
     await shop.send("export")
-    if is_known:
-        await shop.send("report")
     seconds["export"] = 6
     export = shop.send("export")
     await start_stopping(domain)
@@ -140,7 +204,7 @@ async def test_subscriber_gets_more_at_once_as_it_acknowledges(domain):
 
 
 @scenario(routers=2)
-async def test_batch_that_would_take_too_long_waits_as_a_whole_and_keeps_its_order(domain):
+async def test_batch_waits_as_a_whole_and_keeps_its_order(domain):
     worker, shop = await begin(domain, "catalog", {"lookup": 0.2, "export": 7})
     await shop.send("lookup")
     export = shop.send("export")
@@ -315,7 +379,9 @@ async def test_stop_is_announced_once_and_only_on_request(domain, announce_stop)
 
 @either_address
 @scenario(routers=2)
-async def test_subscriber_that_drains_after_the_announcement_gets_nothing_new_and_loses_nothing(domain, recipient):
+async def test_subscriber_that_drains_after_the_announcement_gets_nothing_new_and_misses_only_broadcasts(
+    domain, recipient
+):
     worker, shop = await begin(domain, recipient, QUICK | {"export": 2}, announce_stop=True)
     export = shop.send("export")
     await start_stopping(domain)
@@ -327,7 +393,7 @@ async def test_subscriber_that_drains_after_the_announcement_gets_nothing_new_an
     await worker.running
 
     assert (worker.names, worker.call.error) == (["export"], None)
-    assert domain.routers[0].node.switch.dropped["skal-drop-disconnected"] == 0
+    assert domain.routers[0].node.switch.dropped["skal-drop-disconnected"] == 1
     await domain.worker(QUICK, domain.routers[1], name="catalog", groups=["pool"])
     await asyncio.gather(export, lookup)
 
@@ -382,12 +448,16 @@ async def test_retransmitted_job_is_delivered_because_returning_it_would_lose_it
     assert worker.names == ["report", "export", "report"]
 
 
-def test_longest_time_of_a_name_is_kept_for_a_limited_number_of_names(monkeypatch):
-    monkeypatch.setattr(unacknowledged, "MAX_TIMED_NAMES", 2)
-    deliveries = unacknowledged.UnacknowledgedDeliveries()
+@scenario(routers=2)
+async def test_queued_broadcasts_are_counted_if_the_subscriber_drains(domain):
+    worker, shop = await begin(domain, "catalog", {"export": 1}, prefetch=1)
+    export = shop.send("export")
+    await settle()
+    for _ in range(3):
+        shop.thread.multicast("pool", "news")
+    await start_stopping(domain)
 
-    for name, seconds in ("a", 1), ("b", 2), ("c", 3), ("a", 5), ("a", 4):
-        deliveries.add(SimpleNamespace(name=name), 1, 10)
-        deliveries.acknowledge(deliveries.last_id, 10 + seconds)
+    await worker.drain()
+    await asyncio.gather(worker.running, export)
 
-    assert [deliveries.longest_seconds(name) for name in "abc"] == [5, 2, math.inf]
+    assert domain.routers[0].node.switch.dropped == {"skal-drop-disconnected": 3}

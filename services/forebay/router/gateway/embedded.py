@@ -30,6 +30,7 @@ class EmbeddedTransport:
 
     def __init__(self, process: BaseProcess, attachment: Attachment, processes: ProcessTable) -> None:
         self.attached = asyncio.Event()
+        self.outlet = attachment.outlet
         self._process = process
         self._attachment = attachment
         self._processes = processes

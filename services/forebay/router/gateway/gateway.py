@@ -5,6 +5,7 @@ import secrets
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
+from functools import partial
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import check_name
@@ -21,6 +22,7 @@ from forebay.router.gateway.move import Stop
 from forebay.router.gateway.sending import check_request, check_send, request_reply, send
 from forebay.router.gateway.subscriber import Subscriber, check_subscription
 from forebay.router.links.neighbors import NeighborTable
+from forebay.router.outlet import Outlet
 from forebay.router.processes import ProcessTable
 from forebay.router.switch import Switch
 from forebay.runtime.ending import hand_over, until
@@ -62,7 +64,7 @@ class Gateway:
         self._switch = switch
         self._processes = processes
         self._callers: dict[Principals, _Caller] = {}
-        self._subscribers: set[Subscriber] = set()
+        self._subscribers: dict[Subscriber, Outlet] = {}
         self._retiring: set[asyncio.Task[None]] = set()
         self._swept = switch.clock.monotonic()
 
@@ -124,7 +126,7 @@ class Gateway:
         check_subscription(start, settings.max_groups)
         process = EmbeddedProcess("rpc-subscriber", self._processes, principals, self._switch.clock)
         subscriber = Subscriber(start, process.outgoing, process.transport.has_backlog, self._switch.clock)
-        self._subscribers.add(subscriber)
+        self._subscribers[subscriber] = process.transport.outlet
         try:
             await process.__aenter__()
             limits = QueueLimits(group_bytes=settings.outlets.limit)
@@ -145,7 +147,7 @@ class Gateway:
                 else:
                     subscriber.close(thread)
         finally:
-            self._subscribers.discard(subscriber)
+            del self._subscribers[subscriber]
             self._retire(process)
 
     async def _send_away(
@@ -188,7 +190,11 @@ class Gateway:
     async def finish(self, seconds: float) -> None:
         """Wait until all deliveries are acknowledged and all calls answered. The caller gives up after `seconds`."""
         senders = {thread.address for caller in self._callers.values() for thread in caller.process.threads.values()}
-        stop = Stop(self._switch.clock.monotonic() + seconds, senders)
+        stop = Stop(
+            self._switch.clock.monotonic() + seconds,
+            senders,
+            partial(self._has_member_outside, set(self._subscribers.values())),
+        )
         for subscriber in self._subscribers:
             subscriber.finish(stop)
         await until(lambda: not (self._subscribers or self._retiring))
@@ -204,6 +210,9 @@ class Gateway:
         self.end_subscriptions()
         self._withdraw_jobs()
         await until(lambda: not (self._subscribers or self._retiring))
+
+    def _has_member_outside(self, stopping: set[Outlet], group: str) -> bool:
+        return any(outlet not in stopping for outlet in self._switch.groups.outlets(group))
 
     def _has_calls(self) -> bool:
         return any(sender.calls for caller in self._callers.values() for sender in caller.senders.values())

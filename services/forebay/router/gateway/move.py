@@ -1,11 +1,8 @@
 """Decides which messages a subscriber still gets while its router stops, and disposes of the others.
 
 The stream lasts until its deliveries are acknowledged, or until the router's time is up. While a delivery from before
-the stop keeps it open, the subscriber also gets:
-
-- Broadcasts, and requests that would expire before the subscriber could return. Holding them back would lose them.
-- Messages with a name that it has always acknowledged in less than half of the remaining time, unless the oldest
-  unacknowledged delivery has that name too.
+the stop keeps it open, the subscriber also gets what could not wait: broadcasts, and requests that would expire before
+it could return. It gets a load-balanced request only if it has capacity, and all other members are stopping too.
 
 It gets only one at first, and more as it acknowledges them, because they may be waiting behind the earlier delivery.
 Of the other messages:
@@ -17,10 +14,11 @@ Of the other messages:
 """
 
 import math
-from collections.abc import Container
+from collections.abc import Callable, Container
 from typing import NamedTuple
 
 from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.protocols.router.address import split
 from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 from forebay.protocols.router.endpoint.thread import Thread
 from forebay.protocols.router.endpoint.thread_state import DRAINING, LEAVING, MOVING
@@ -35,8 +33,6 @@ LAST_SECONDS = 0.5
 """The end of the router's time, in which it only waits for acknowledgements."""
 RETURN_SECONDS = 2.0
 """Time that a subscriber needs to subscribe again, and its senders to find it."""
-SAFETY_FACTOR = 2
-"""How much longer than ever before a subscriber may take to acknowledge a message."""
 
 
 class Stop(NamedTuple):
@@ -46,6 +42,8 @@ class Stop(NamedTuple):
     """The monotonic time at which the remaining streams are ended."""
     senders: Container[str]
     """The threads that stop with the router, and so cannot retransmit afterwards."""
+    has_staying_member: Callable[[str], bool]
+    """Tells whether a group has a member other than the subscribers of this router."""
 
 
 class Move:
@@ -60,6 +58,7 @@ class Move:
         clock: Clock,
         *,
         is_named: bool,
+        is_subscriber_full: Callable[[], bool],
     ) -> None:
         self.is_drained = False
         """Whether the subscriber has sent `drain` since the move began."""
@@ -69,11 +68,15 @@ class Move:
         self._outgoing = outgoing
         self._clock = clock
         self._is_named = is_named
+        self._is_subscriber_full = is_subscriber_full
         self._last_earlier_id = deliveries.last_id
         self._acknowledged = 0
         """Number of the later deliveries that have been acknowledged."""
         self._left_from: dict[tuple[str, int], int] = {}
         """By sender and incarnation: the number from which messages are left for the next subscription."""
+        self._returned: set[tuple[str, str]] = set()
+        """The senders and names of the jobs that wait for the next subscription."""
+        thread.settlements.member.defers = self._defers
         thread.advance(MOVING)
         thread.return_jobs()
 
@@ -90,6 +93,7 @@ class Move:
         """Record that the subscriber has acknowledged a delivery."""
         self._acknowledged += delivery_id > self._last_earlier_id
         self.update()
+        self._thread.settlements.member.answer_deferred()
 
     def is_full(self) -> bool:
         """Return whether the subscriber has more unacknowledged deliveries of this move than it has acknowledged."""
@@ -101,7 +105,7 @@ class Move:
         self.update()
         if message.head.flags & MULTICAST:
             return self._skips_broadcast()
-        if self._thread.settlements.is_job(message):
+        if self._thread.settlements.group_of(message):
             return self._skips_job(message)
         return self._skips_direct(message)
 
@@ -116,17 +120,26 @@ class Move:
     def _skips_broadcast(self) -> bool:
         if self._thread.state is MOVING:
             return False
-        if not self.is_drained:
-            self._outgoing.count(DROP_DISCONNECTED, 1)
+        self._outgoing.count(DROP_DISCONNECTED, 1)
         return True
 
     def _skips_job(self, message: Message) -> bool:
         settlements = self._thread.settlements
-        if not settlements.is_returnable(message) or self._is_in_time(message, 1):
+        if not settlements.is_returnable(message):
             return False
-        settlements.member.returned_names.add(message.name)
+        if not self._cannot_wait(message):
+            self._returned.add((message.sender, message.name))
+        elif not self._stop.has_staying_member(settlements.group_of(message)):
+            return False
         self._thread.return_job(message)
         return True
+
+    def _defers(self, probe: pb.Parcel) -> bool:
+        """Return whether the jobs that would follow the answer to a probe would only be returned."""
+        if (probe.sender, probe.probe_name) in self._returned or self._is_subscriber_full():
+            return True
+        group, _ = split(probe.recipient)
+        return self._stop.has_staying_member(group)
 
     def _skips_direct(self, message: Message) -> bool:
         head, settlements = message.head, self._thread.settlements
@@ -134,20 +147,15 @@ class Move:
             return False
         stream = head.sender, head.incarnation
         if message.sequence < self._left_from.get(stream, math.inf):
-            count = settlements.parcel_size(message)
-            if not count or self._is_in_time(message, count):
+            if not settlements.begins_parcel(message) or self._cannot_wait(message):
                 return False
             self._left_from[stream] = message.sequence
         settlements.leave_with_sender(message)
         return True
 
-    def _is_in_time(self, message: Message, count: int) -> bool:
-        """Return whether to deliver a message that begins a run of `count`."""
-        if self._thread.state is not MOVING:
-            return False
-        if 0 < message.head.deadline < self._stop.deadline + RETURN_SECONDS:
-            return True
-        return SAFETY_FACTOR * count * self._deliveries.longest_seconds(message.name) < self._remaining()
+    def _cannot_wait(self, message: Message) -> bool:
+        """Return whether a request would expire before the subscriber has returned, and can still be delivered."""
+        return self._thread.state is MOVING and 0 < message.head.deadline < self._stop.deadline + RETURN_SECONDS
 
     def _remaining(self) -> float:
         return self._stop.deadline - self._clock.monotonic()

@@ -5,7 +5,6 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
-from contextlib import suppress
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import check_name
@@ -85,7 +84,7 @@ class Subscriber:
             if not thread.settlements.settle(message, Failure(DROP_TOO_LARGE, extra)):
                 self._outgoing.count(DROP_TOO_LARGE, 1)
             return
-        self._deliveries.add(message, size, self._clock.monotonic())
+        self._deliveries.add(message, size)
         self._unwritten_bytes += size
         self._unwritten.append((message.head, content))
         self._wakeup.set()
@@ -144,9 +143,7 @@ class Subscriber:
                 elif thread.state is RUNNING:
                     await self._wakeup.wait()
                 elif self._is_busy(thread):
-                    with suppress(TimeoutError):
-                        async with asyncio.timeout(DRAIN_POLL_SECONDS):
-                            await self._wakeup.wait()
+                    await self._poll(thread)
                 elif self.move and not self.move.is_drained:
                     self._ended = True
                 else:
@@ -162,8 +159,25 @@ class Subscriber:
         finally:
             reading.cancel()
 
+    async def _poll(self, thread: Thread) -> None:
+        """Wait briefly for a change. Without one, the queued jobs of a moving subscriber are stuck, so return them."""
+        try:
+            async with asyncio.timeout(DRAIN_POLL_SECONDS):
+                await self._wakeup.wait()
+        except TimeoutError:
+            if self.move:
+                thread.return_jobs()
+
     async def _start_moving(self, thread: Thread, stop: Stop, write: Write) -> None:
-        self.move = Move(thread, stop, self._deliveries, self._outgoing, self._clock, is_named=self._is_named)
+        self.move = Move(
+            thread,
+            stop,
+            self._deliveries,
+            self._outgoing,
+            self._clock,
+            is_named=self._is_named,
+            is_subscriber_full=self._full,
+        )
         if self._announces_stop:
             await write(pb.SubscribeResponse(stopping=True))
 
@@ -210,9 +224,8 @@ class Subscriber:
         self._wakeup.set()
 
     async def _acknowledge(self, thread: Thread, acks: Iterable[pb.Ack]) -> None:
-        now = self._clock.monotonic()
         for index, ack in enumerate(acks):
-            if (message := self._deliveries.acknowledge(ack.id, now)) is None:
+            if (message := self._deliveries.acknowledge(ack.id)) is None:
                 raise invalid_field(f"acks[{index}].id", f"is {ack.id}: acknowledge each delivery of this stream once")
             if self.move:
                 self.move.note_acknowledgement(ack.id)

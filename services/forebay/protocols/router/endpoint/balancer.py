@@ -161,6 +161,11 @@ class Balancer:
         """Return the addresses of the members that have unhandled messages of this balancer."""
         return [address for address, member in self._members.items() if member.unhandled]
 
+    def uses(self, incarnation: int) -> bool:
+        """Return whether an incarnation is that of this balancer's probes, or of its messages to a member."""
+        outboxes = (member.outbox for member in self._members.values())
+        return incarnation == self.incarnation or any(outbox.incarnation == incarnation for outbox in outboxes)
+
     def put(
         self,
         body: bytes,

@@ -2,6 +2,7 @@
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import Any, Protocol
 
 from google.protobuf.message import DecodeError
@@ -12,7 +13,8 @@ from forebay.protocols.router.endpoint.broadcast_flow import BroadcastFlow
 from forebay.protocols.router.endpoint.broadcast_gaps import BroadcastGaps
 from forebay.protocols.router.endpoint.outcome_reporter import OutcomeReporter
 from forebay.protocols.router.endpoint.thread import Thread
-from forebay.protocols.router.endpoint.thread_state import RUNNING, Arrival, arrival_of
+from forebay.protocols.router.endpoint.thread_state import FINISHING, RUNNING, Arrival
+from forebay.protocols.router.endpoint.upstream import NO_UPSTREAM, Upstream
 from forebay.protocols.router.endpoint.wait_probes import ProbeHost, WaitProbes
 from forebay.protocols.router.events import Crashed, Failure
 from forebay.protocols.router.flags import CONFIRM, MAY_DECLINE, MULTICAST, REPLY, REQUEST, RETRANSMITTED, URGENT
@@ -107,13 +109,26 @@ class InboundDispatcher:
         if thread is None:
             self._refuse(parcel, pb.OUTCOME_NO_RECIPIENT, DROP_NO_RECIPIENT, f"in process {process.name}")
             return
-        if thread.state is not RUNNING and not thread.accepts(arrival_of(parcel)):
+        if thread.state is not RUNNING and not self._accepts_late(parcel, thread):
             self._refuse(parcel, pb.OUTCOME_SHUTDOWN, DROP_SHUTDOWN, f"in process {process.name}")
             return
         if parcel.group and not process.filters.is_member(parcel.group, thread.name):
             self._refuse(parcel, pb.OUTCOME_NO_RECIPIENT, DROP_NO_RECIPIENT, f"{thread.address} has left the group")
             return
         self._accept(parcel, messages, thread)
+
+    def _accepts_late(self, parcel: pb.Parcel, thread: Thread) -> bool:
+        if thread.accepts_late(parcel):
+            return True
+        upstream = self._upstream_of(parcel, thread)
+        return bool(upstream) and thread.accepts(Arrival.LOCAL, upstream)
+
+    def _upstream_of(self, parcel: pb.Parcel, member: Thread) -> Upstream:
+        """Return the upstream of a job or a probe within a finishing process. It is empty for all other parcels."""
+        if member.state is not FINISHING or not (parcel.group or parcel.flags & MULTICAST):
+            return NO_UPSTREAM
+        sender = self._process.local(parcel.sender)
+        return sender.upstream_of(parcel) if sender and sender.ending else NO_UPSTREAM
 
     def _accept(self, parcel: pb.Parcel, messages: list[Message], thread: Thread) -> None:
         process, flags = self._process, parcel.flags
@@ -128,6 +143,8 @@ class InboundDispatcher:
             del messages[:skip]
             if (flags & CONFIRM or settlements.manual) and not flags & REPLY:
                 settlements.track(parcel, messages)
+            if thread.state is FINISHING:
+                thread.note_upstream(messages, self._upstream_of(parcel, thread))
             if thread.deliver(messages, parcel.sender, flags, len(parcel.messages)):
                 process.outgoing.signal(thread.address, parcel.sender, pb.SIGNAL_KIND_XOFF)
         if flags & RETRANSMITTED:
@@ -242,7 +259,12 @@ class InboundDispatcher:
 
     def _answer_as_member(self, probe: pb.Parcel, thread: Thread) -> None:
         member = thread.settlements.member
-        if thread.accepts(Arrival.JOB) and probe.probe_name not in member.returned_names:
+        upstream = self._upstream_of(probe, thread)
+        if not thread.accepts(Arrival.LOCAL if upstream else Arrival.JOB, upstream):
+            return
+        if member.defers and member.defers(probe):
+            member.defer(probe, partial(self._answer_as_member, probe, thread))
+        else:
             receipt = receipt_for(probe, pb.OUTCOME_MEMBER)
             receipt.recipient, receipt.load = thread.address, thread.load
             receipt.prefetch, receipt.concurrent = min(member.prefetch, MAX_RECEIPT_COUNT), member.concurrent

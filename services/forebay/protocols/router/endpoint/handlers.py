@@ -13,6 +13,7 @@ from typing import Any, TypeAlias, TypeVar
 from forebay.protocols.router.endpoint.thread import Thread
 from forebay.protocols.router.endpoint.thread_state import FINISHING, STOPPED
 from forebay.protocols.router.endpoint.turn import CURRENT_TURN
+from forebay.protocols.router.endpoint.upstream import CURRENT_UPSTREAM, NO_UPSTREAM
 from forebay.protocols.router.errors import NotARequestError
 from forebay.protocols.router.events import Event
 from forebay.protocols.router.flags import NOTIFY_DROP, REQUEST
@@ -268,14 +269,13 @@ async def _handle_events(thread: Thread, on_event: OnEvent | None) -> None:
         if on_event is not None:
             waiting = len(thread.queue.internal)
             thread.begin_turn()
+            CURRENT_UPSTREAM.set(NO_UPSTREAM)  # The event does not result from the latest message.
             result = on_event(thread, event)
             if isawaitable(result):
                 await result
             thread.end_turn()
             # A local thread refuses a message at once, so an `on_event` that sends it again causes its own next call.
             if len(thread.queue.internal) > waiting:
-                if thread.state is FINISHING:
-                    thread.keep_refusals(waiting)
                 await asyncio.sleep(0)
 
 
@@ -299,8 +299,9 @@ async def _take_turn(thread: Thread, handler: Handler, unawaited: _UnawaitedRepl
     queue, gate, monotonic = thread.queue, thread.gate, time.monotonic
     end = monotonic() + TURN_SECONDS
     unsettled = None if thread.settlements.manual else thread.settlements.open
+    take = thread.take_while_finishing if thread.state is FINISHING else queue.take
     while not (gate.held or thread.state is STOPPED or queue.internal):  # It ends only after this has returned.
-        message = queue.take()
+        message = take()
         if message is None:
             return
         if thread.gate.waiters and queue.low:
@@ -345,8 +346,9 @@ async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEve
 def _take_blocking_turn(thread: Thread, facade: BlockingThread, handler: BlockingHandler) -> None:
     CURRENT_TURN.set(thread.turn)  # The calls that this OS thread runs on the event loop inherit its context.
     queue, gate, end = thread.queue, thread.gate, time.monotonic() + TURN_SECONDS
+    take = thread.take_while_finishing if thread.state is FINISHING else queue.take
     while not (gate.held or thread.state >= STOPPED or queue.internal):
-        message = queue.take()
+        message = take()
         if message is None:
             return
         if message.head.deadline and thread.is_expired(message):

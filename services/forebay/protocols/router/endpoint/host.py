@@ -8,7 +8,7 @@ from types import TracebackType
 from typing import Any, Protocol, Self, cast, get_args
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.protocols.router.address import DEFAULT_DOMAIN, check_name, split
+from forebay.protocols.router.address import DEFAULT_DOMAIN, check_name, qualified, split
 from forebay.protocols.router.endpoint.dispatcher import InboundDispatcher
 from forebay.protocols.router.endpoint.errors import RegistrationError, ThreadEndedError
 from forebay.protocols.router.endpoint.flow_gate import ROUTER
@@ -277,6 +277,12 @@ class BaseProcess:
         name, domain = split(address)
         return self.threads.get(name) if domain == self.domain else None
 
+    def local_members(self, group: str, name: str) -> list[Thread]:
+        """Return the threads of this process that get a group's messages of one name. Internal."""
+        group, domain = split(qualified(group, self.domain))
+        members = self.filters.matching_threads(group, name) if domain == self.domain else []
+        return [self.threads[member] for member in members]
+
     def join(self, thread: str, group: str, pattern: str) -> None:
         """Add a thread to a group. Internal; use `Thread.join`."""
         if self.filters.join(group, thread, pattern):
@@ -504,7 +510,7 @@ class ThreadSupervisor:
         """Let the threads work through their queues for `grace` seconds, and then stop them all at once."""
         began = self._process.clock.monotonic()
         for thread in self._tasks:
-            thread.finish()
+            self.unhandled += thread.finish()
         await hand_over(until(self._are_idle), grace)
         for thread in self._tasks:
             thread.stop()

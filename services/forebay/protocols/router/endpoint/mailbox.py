@@ -1,13 +1,14 @@
 """`Mailbox`: the part of a thread that receives. It has the thread's state, queue and events."""
 
 import asyncio
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from functools import partial
 from typing import Protocol
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import MAX_NAME_LENGTH
 from forebay.protocols.router.confirmations import Settle
+from forebay.protocols.router.endpoint.errors import ThreadEndedError
 from forebay.protocols.router.endpoint.flow_gate import FlowGate
 from forebay.protocols.router.endpoint.member_load import MemberLoad
 from forebay.protocols.router.endpoint.pending_requests import PendingRequests
@@ -19,12 +20,15 @@ from forebay.protocols.router.endpoint.thread_state import (
     DRAINING,
     ENDED,
     FINISHING,
+    LEAVING,
     RUNNING,
     STOPPED,
     Arrival,
     ThreadState,
+    arrival_of,
 )
-from forebay.protocols.router.endpoint.turn import CURRENT_TURN, Turn
+from forebay.protocols.router.endpoint.turn import CURRENT_TURN, Turn, current_turn
+from forebay.protocols.router.endpoint.upstream import CURRENT_UPSTREAM, NO_UPSTREAM, Upstream
 from forebay.protocols.router.events import Crashed, Event, Failure, Undelivered, undelivered
 from forebay.protocols.router.flags import (
     CONFIRM,
@@ -120,13 +124,11 @@ class Mailbox:
         self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         """Completes when the thread has ended, with the handler's exception if it raised one."""
         self._process = process
-        self._upstream: frozenset[Mailbox] = frozenset()
-        """While it finishes its queue: itself, and the threads whose messages have led to it since."""
+        self._upstreams: dict[Message, Upstream] = {}
+        """For the queued messages that it has accepted while finishing."""
         self._requests = PendingRequests()
         self._taken_earlier: frozenset[Message] = frozenset()
-        """The unsettled messages that the handler had already taken when the thread began to finish."""
-        self._last_events: list[Event] = []
-        """Events that are kept until the thread has stopped."""
+        """The unsettled messages of other processes that the handler had taken when the thread began to finish."""
 
     def __repr__(self) -> str:
         return f"<Thread {self.address}>"
@@ -145,7 +147,8 @@ class Mailbox:
 
     @ending.setter
     def ending(self, is_ending: bool) -> None:
-        self.advance(STOPPED if is_ending else RUNNING)
+        if is_ending:
+            self.advance(FINISHING)
 
     @property
     def draining(self) -> bool:
@@ -154,51 +157,98 @@ class Mailbox:
 
     @draining.setter
     def draining(self, is_draining: bool) -> None:
-        self.advance(DRAINING if is_draining else RUNNING)
+        if is_draining:
+            self.advance(DRAINING)
+        elif self.state is DRAINING:
+            # The only way back: released programs pause their intake with this flag, and draining gives up nothing.
+            self.state = RUNNING
+
+    @property
+    def stopped(self) -> bool:
+        """Whether the thread has stopped taking messages from its queue. Internal, but in release 0.9.0."""
+        return self.state >= STOPPED
+
+    @property
+    def expects_successor(self) -> bool:
+        """Whether a draining thread still accepts messages to its name. Internal, but in release 0.9.0."""
+        return self.state is LEAVING
+
+    def accepts_late(self, parcel: pb.Parcel) -> bool:
+        """Return whether the thread's state accepts a parcel from another process. Internal."""
+        return self.accepts(arrival_of(parcel))
 
     def advance(self, state: ThreadState) -> None:
         """Enter a state, unless the thread is already beyond it. Internal."""
         self.state = max(self.state, state)
         self.gate.wake()
 
-    def accepts(self, arrival: Arrival, sender: "Mailbox | None" = None) -> bool:
-        """Decide whether the thread takes a message. A local one has a `sender`. Internal."""
+    def accepts(self, arrival: Arrival, upstream: Upstream = NO_UPSTREAM) -> bool:
+        """Decide whether the thread takes a message. Only a local one has an `upstream`. Internal."""
         if arrival not in ACCEPTED[self.state]:
             return False
         if self.state is not FINISHING or arrival is Arrival.REPLY:
             return True
-        # A pipeline finishes, but a cycle never would.
-        if not self.has_handler or (sender and self in sender._upstream):
-            return False
-        if sender:
-            self._upstream |= sender._upstream
-        return True
+        return self.has_handler and self not in upstream
 
-    def finish(self) -> None:
-        """Stop the intake from other processes, and go on with the messages that depend on this thread. Internal."""
+    def finish(self) -> int:
+        """Stop the intake from other processes, and return the number of broadcasts that this discards. Internal."""
         self.advance(FINISHING)
-        self._upstream = frozenset([self])
+        discarded = 0
         for message in self.queue.remove(self._stays_with_sender):
-            self.settlements.settle(message, _ENDING)
-        self._taken_earlier = frozenset(self.settlements.open).difference(self.queue.messages())
+            if not self.settlements.settle(message, _ENDING):
+                discarded += 1
+        taken = self.settlements.open.keys() - self.queue.messages()
+        self._taken_earlier = frozenset(message for message in taken if not self._is_local(message))
         if not self.has_handler:
             self.release()
+        return discarded
 
     def _stays_with_sender(self, message: Message) -> bool:
-        """Return whether a finishing thread returns a queued message, for which its sender has no receipt yet."""
+        """Return whether a finishing thread gives up a queued message, which its sender does not take for handled."""
         settlements = self.settlements
         if not self.has_handler:
             return message in settlements.open
-        if settlements.is_job(message):
+        if self._is_local(message):
+            return False  # Its sender may have confirmed the message that led to it.
+        if settlements.group_of(message):
             return settlements.is_returnable(message)
-        # A local sender may have confirmed the message that led to this one.
-        return settlements.manual and message in settlements.open and self._process.local(message.sender) is None
+        return settlements.manual
+
+    def _is_local(self, message: Message) -> bool:
+        return self.settlements.is_pushed(message) or self._process.local(message.sender) is not None
 
     def has_work(self) -> bool:
-        """Return whether a finishing thread still has messages to handle or to acknowledge. Internal."""
+        """Return whether a finishing thread still has something to handle or to acknowledge. Internal."""
         if not self.has_handler or self.state >= STOPPED:
             return False
-        return bool(self.turn or len(self.queue) or self.settlements.open.keys() - self._taken_earlier)
+        if self.turn or len(self.queue) or self.queue.internal:
+            return True
+        return bool(self.settlements.open.keys() - self._taken_earlier)
+
+    def note_upstream(self, messages: Iterable[Message], upstream: Upstream) -> None:
+        """Record the upstream of local messages before they are queued. Internal."""
+        if self.state is FINISHING:
+            self._upstreams.update(dict.fromkeys(messages, upstream))
+
+    def take_while_finishing(self) -> Message | None:
+        """Take the next message, and make it the upstream of whatever the caller sends. Internal."""
+        message = self.queue.take()
+        if message is not None:
+            CURRENT_UPSTREAM.set(self._upstreams.pop(message, NO_UPSTREAM) | {self})
+        return message
+
+    def check_local_send(self) -> None:
+        """Raise `ThreadEndedError` if a message to the thread's own process would be new intake. Internal."""
+        if self.state is FINISHING and not self.has_handler and current_turn() is None:
+            raise ThreadEndedError(f"thread {self.name} is ending, and only handlers can send to its process with it")
+
+    def _accepts_local(self, message: Message, sender: "Mailbox") -> bool:
+        sender.check_local_send()
+        upstream = CURRENT_UPSTREAM.get() | {sender}
+        is_accepted = self.accepts(Arrival.LOCAL, upstream)
+        if is_accepted:
+            self.note_upstream([message], upstream)
+        return is_accepted
 
     def return_jobs(self) -> None:
         """Leave the queued load-balanced messages to other members. Internal."""
@@ -212,7 +262,6 @@ class Mailbox:
     def close(self, error: BaseException | None) -> None:
         """Mark the thread as ended, and release everything that waits for it. Internal."""
         self.advance(ENDED)
-        self.queue.internal.extend(self._last_events)
         self.end_turn()
         self.release()
         self.gate.close()
@@ -230,7 +279,7 @@ class Mailbox:
         flags = message.head.flags
         if flags & REPLY:
             self._requests.complete(message)
-        elif self.state is not RUNNING and not self.accepts(Arrival.LOCAL, sender):
+        elif self.state is not RUNNING and not self._accepts_local(message, sender):
             sender.dropped(undelivered(_ENDING, message.marker, self.address), flags)
         else:
             full = self.queue.put(message, urgent=flags & URGENT != 0)
@@ -245,7 +294,7 @@ class Mailbox:
 
     def push_confirmed(self, message: Message, sender: "Mailbox", settle: Settle) -> None:
         """Work like `push`, and call `settle` with the message's outcome. Internal."""
-        if self.state is not RUNNING and not self.accepts(Arrival.LOCAL, sender):
+        if self.state is not RUNNING and not self._accepts_local(message, sender):
             settle(_ENDING)
             return
         self.push(message, sender)
@@ -335,14 +384,6 @@ class Mailbox:
             self.gate.wake()
 
     tell = notify
-
-    def keep_refusals(self, start: int) -> None:
-        """Keep the local refusals among the events from index `start` on for the last report. Internal."""
-        events = self.queue.internal
-        latest = [events.pop() for _ in range(start, len(events))]
-        for event in reversed(latest):
-            is_local = not isinstance(event, Crashed) and self._process.local(event.recipient)
-            (self._last_events if is_local else events).append(event)
 
     def release(self) -> None:
         """Send xon to the waiting senders. Those that are held back will ask again. Internal."""

@@ -15,19 +15,30 @@ MAX_DECLINED = 4096
 class MemberLoad:
     """Decides whether a thread declines a message from a sender that took it for idle."""
 
-    __slots__ = ("_declined", "_monotonic", "_progressed", "_quick", "concurrent", "prefetch", "returned_names")
+    __slots__ = ("_declined", "_deferred", "_monotonic", "_progressed", "_quick", "concurrent", "defers", "prefetch")
 
     def __init__(self, prefetch: int, monotonic: Callable[[], float]) -> None:
         self.prefetch = prefetch
         """The number of unhandled messages that the thread wants at most."""
         self.concurrent = False
         """Whether it has asked for that many at once."""
-        self.returned_names: set[str] = set()
-        """The names of messages that it has returned and would return again, so that it answers no probe for them."""
+        self.defers: Callable[[pb.Parcel], bool] | None = None
+        """Tells whether the answer to a probe has to wait, because the thread would return its sender's messages."""
+        self._deferred: dict[tuple[str, int], Callable[[], None]] = {}
         self._monotonic = monotonic
         self._progressed = 0.0
         self._quick = False
         self._declined: OrderedDict[tuple[str, int], int] | None = None
+
+    def defer(self, probe: pb.Parcel, answer: Callable[[], None]) -> None:
+        """Keep the function that answers a probe, in place of that for its sender's previous one."""
+        self._deferred[probe.sender, probe.incarnation] = answer
+
+    def answer_deferred(self) -> None:
+        """Try again to answer the probes that have had to wait."""
+        deferred, self._deferred = self._deferred, {}
+        for answer in deferred.values():
+            answer()
 
     def started(self) -> None:
         """Note that the thread was idle, and has got a message."""

@@ -1,5 +1,6 @@
 """The recipients of one thread, each with its outbox or balancer."""
 
+from collections.abc import Sequence
 from functools import partial
 from typing import Protocol
 
@@ -11,6 +12,8 @@ from forebay.protocols.router.endpoint.mailbox import Mailbox, MailboxHost
 from forebay.protocols.router.endpoint.outbox_registry import OutboxRegistry
 from forebay.protocols.router.endpoint.outcome_reporter import OutcomeReporter
 from forebay.protocols.router.endpoint.pending_requests import PendingRequests
+from forebay.protocols.router.endpoint.thread_state import FINISHING, Arrival
+from forebay.protocols.router.endpoint.upstream import CURRENT_UPSTREAM, NO_UPSTREAM, Upstream
 from forebay.protocols.router.errors import BadNameError
 from forebay.protocols.router.flags import (
     NOTIFY_DROP,
@@ -31,6 +34,9 @@ class SenderHost(MailboxHost, Protocol):
     now: float
     epoch: int
     outboxes: OutboxRegistry
+
+    def local_members(self, group: str, name: str) -> Sequence[Mailbox]:
+        """Return the threads of this process that get a group's messages of one name."""
 
 
 class Recipient:
@@ -70,7 +76,8 @@ class RecipientTable:
         self._thread = thread
         self._process = process
         self._groups: dict[str, Recipient] = {}
-        self._balancers: dict[tuple[str, str], Balancer] = {}
+        self._balancers: dict[tuple[str, str, Upstream], Balancer] = {}
+        """By group, message name, and the upstream before this thread, which decides who may take the messages."""
         self._incarnations = 0
 
     @property
@@ -106,7 +113,11 @@ class RecipientTable:
     def balancer(self, address: str, name: str) -> Balancer:
         """Return the balancer for messages of one name to a group."""
         self._check()
-        balancer = self._balancers.get((address, name))
+        upstream = NO_UPSTREAM
+        if self._thread.state is FINISHING and self._process.local_members(address, name):
+            self._thread.check_local_send()
+            upstream = CURRENT_UPSTREAM.get() - {self._thread}
+        balancer = self._balancers.get((address, name, upstream))
         if balancer is None:
             if len(name) > MAX_NAME_LENGTH:
                 raise BadNameError(
@@ -120,9 +131,23 @@ class RecipientTable:
             balancer = Balancer(probe, self, process.outgoing, process.settings, process.now)
             balancer.on_progress = partial(thread.gate.received, balancer)
             balancer.on_request_handled = self._requests.expect
-            self._balancers[address, name] = balancer
+            self._balancers[address, name, upstream] = balancer
             process.outboxes.balancers[balancer.incarnation] = balancer, thread
         return balancer
+
+    def upstream_of(self, parcel: pb.Parcel) -> Upstream:
+        """Return the upstream of a load-balanced parcel or a probe that the thread has sent."""
+        found = (upstream for (_, _, upstream), each in self._balancers.items() if each.uses(parcel.incarnation))
+        return next(found, NO_UPSTREAM) | {self._thread}
+
+    def has_local_jobs(self) -> bool:
+        """Return whether load-balanced messages are waiting for a thread of this process, or on their way to it."""
+        for (group, name, upstream), balancer in self._balancers.items():
+            for member in self._process.local_members(group, name):
+                is_awaited = balancer.waiting or member.address in balancer.threads()
+                if is_awaited and member.accepts(Arrival.LOCAL, upstream | {self._thread}):
+                    return True
+        return False
 
     def _check(self) -> None:
         if self._thread.ended.done():

@@ -3,12 +3,14 @@
 from collections.abc import Callable
 from functools import partial
 
+from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.confirmations import Settle
 from forebay.protocols.router.endpoint.balancer import Balancer
 from forebay.protocols.router.endpoint.errors import SendBufferFullError
 from forebay.protocols.router.endpoint.flow_gate import SendWindow
 from forebay.protocols.router.endpoint.outcome_reporter import OutcomeReporter
 from forebay.protocols.router.endpoint.recipients import Recipient, RecipientTable, SenderHost
+from forebay.protocols.router.endpoint.upstream import Upstream
 from forebay.protocols.router.events import Failure, undelivered
 from forebay.protocols.router.flags import (
     CONFIRM,
@@ -178,6 +180,14 @@ class Sender(OutcomeReporter):
         limit = self._process.settings.max_bytes
         if window.full and window.nbytes > limit:
             raise SendBufferFullError(window.recipient, window.nbytes, limit)
+
+    def upstream_of(self, parcel: pb.Parcel) -> Upstream:
+        """Return the upstream of a load-balanced parcel or a probe that the thread has sent. Internal."""
+        return self._recipients.upstream_of(parcel)
+
+    def has_work(self) -> bool:
+        """Also count the load-balanced messages for this process, because they pass a router. Internal."""
+        return super().has_work() or self._recipients.has_local_jobs()
 
     def is_flushed(self) -> bool:
         """Return whether every message that the thread has sent has a receipt. Internal."""

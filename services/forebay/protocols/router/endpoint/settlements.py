@@ -25,8 +25,8 @@ class _OpenParcel:
     envelope: pb.Parcel
     """The parcel without its messages."""
     unsettled: set[int]
-    balanced: bool
-    """Whether the sender chose this thread from a group."""
+    group: str
+    """The group from which the sender chose this thread, if any."""
     may_have_copy: bool = False
     """Whether the sender has retransmitted since. It would then take a refusal for an unknown outcome."""
     failures: list[tuple[Message, Failure]] = field(default_factory=list)
@@ -57,8 +57,8 @@ class Settlements:
             count=parcel.count,
             flags=parcel.flags,
         )
-        opened = _OpenParcel(envelope, {message.sequence for message in messages}, bool(parcel.group))
-        if opened.balanced and not self.open:
+        opened = _OpenParcel(envelope, {message.sequence for message in messages}, parcel.group)
+        if opened.group and not self.open:
             self.member.started()
         self._streams.setdefault((parcel.sender, parcel.incarnation), {})[parcel.first] = opened
         for message in messages:
@@ -72,7 +72,7 @@ class Settlements:
         return settle is not None
 
     def _settled(self, opened: _OpenParcel, message: Message, failure: Failure | None) -> None:
-        if opened.balanced and message.head.flags & CONFIRM:
+        if opened.group and message.head.flags & CONFIRM:
             self.member.finished()
             self._outgoing.settled(message, failure, len(self.open))
         elif message.head.flags & CONFIRM:
@@ -100,20 +100,23 @@ class Settlements:
         for first, opened in self._streams.get((parcel.sender, parcel.incarnation), {}).items():
             opened.may_have_copy |= first <= parcel.first
 
-    def is_job(self, message: Message) -> bool:
-        """Return whether a message is load-balanced and unsettled."""
+    def group_of(self, message: Message) -> str:
+        """Return the group of an unsettled load-balanced message, or else an empty string."""
         opened = self._parcel_of(message)
-        return opened is not None and opened.balanced
+        return opened.group if opened else ""
+
+    def is_pushed(self, message: Message) -> bool:
+        """Return whether a message is unsettled, and has not passed a router."""
+        return message in self.open and self._parcel_of(message) is None
 
     def is_returnable(self, message: Message) -> bool:
         """Return whether a message is load-balanced, and would go to another member if this one refused it."""
         opened = self._parcel_of(message)
-        return opened is not None and opened.balanced and not opened.may_have_copy
+        return opened is not None and bool(opened.group) and not opened.may_have_copy
 
-    def parcel_size(self, message: Message) -> int:
-        """Return the size of the parcel that a message begins, or 0 if it begins none."""
-        opened = self._streams.get((message.sender, message.head.incarnation), {}).get(message.sequence)
-        return 0 if opened is None else opened.envelope.count
+    def begins_parcel(self, message: Message) -> bool:
+        """Return whether a message is the first of its parcel."""
+        return message.sequence in self._streams.get((message.sender, message.head.incarnation), ())
 
     def _parcel_of(self, message: Message) -> _OpenParcel | None:
         # An index of its own would cost something for every message.

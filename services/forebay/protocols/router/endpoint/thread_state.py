@@ -1,22 +1,26 @@
-"""The states of a thread, and what each accepts. A thread can skip states, but never returns to an earlier one.
+"""The states of a thread, and what each accepts.
 
-| State     | Entered by                         | Accepts                          | Handler          | Events      |
-|-----------|------------------------------------|----------------------------------|------------------|-------------|
-| RUNNING   | registration                       | everything                       | runs             | delivered   |
-| MOVING    | the stop of a subscriber's router  | everything                       | runs             | delivered   |
-| DRAINING  | `drain`, or MOVING without a name  | all but jobs and direct messages | runs             | delivered   |
-| LEAVING   | the end of MOVING with a name      | all but jobs                     | runs             | delivered   |
-| FINISHING | the end of the process's block     | replies, copies, local messages  | runs             | delivered   |
-| STOPPED   | `stop`, idleness of all, a timeout | replies                          | ends its message | kept        |
-| ENDED     | the end of the handler             | replies, which it discards       | none             | last report |
+| State     | Entered by                          | Accepts                          | Handler          | Events      |
+|-----------|-------------------------------------|----------------------------------|------------------|-------------|
+| RUNNING   | registration                        | everything                       | runs             | delivered   |
+| MOVING    | the stop of a subscriber's router   | everything                       | runs             | delivered   |
+| DRAINING  | a subscriber's request to drain, or | all but jobs and direct messages | runs             | delivered   |
+|           | the end of MOVING without a name    |                                  |                  |             |
+| LEAVING   | the end of MOVING with a name       | all but jobs                     | runs             | delivered   |
+| FINISHING | the end of the process's block      | replies, copies, local messages  | runs             | delivered   |
+| STOPPED   | `stop`, idleness of all, a timeout  | replies                          | ends its message | kept        |
+| ENDED     | the end of the handler              | replies, which it discards       | none             | last report |
 
-A thread can send until it has ENDED, at which point its queued messages are reported to their senders as dropped.
+A thread can skip states. It never returns to an earlier one, except that `draining = False` undoes `draining = True`.
+It can send until it has ENDED, at which point its queued messages are reported to their senders as dropped.
 
-- A subscriber is MOVING while an earlier delivery keeps its stream open; see `forebay.router.gateway.move`. If it has a
-  name, it then still accepts direct messages, because a refusal would drop them. They wait for its next subscription.
+- A subscriber is MOVING while an earlier delivery keeps its stream open; see `forebay.router.gateway.move`. Its request
+  to drain ends MOVING. With a name, it is then LEAVING, and still accepts direct messages, because a refusal would drop
+  them. They wait for its next subscription.
 - All threads of a process are FINISHING at once, and then stop together, so that none works for another that has gone.
-  Each first returns the queued messages that their senders still hold. It refuses a local message that closes a cycle,
-  and without a handler, it accepts only replies.
+  Each first returns the queued messages that other processes still hold. A job from its own process counts as a local
+  message. It refuses a local message that closes a cycle; see `upstream`. Without a handler, it accepts only replies,
+  and sends local messages only during the turn of a handler.
 """
 
 from enum import Enum, IntEnum, auto
@@ -50,7 +54,7 @@ class Arrival(Enum):
     """A new load-balanced message."""
     BROADCAST = auto()
     LOCAL = auto()
-    """A message from a thread of the same process."""
+    """A message from a thread of the same process. While that is finishing, this includes its jobs."""
     COPY = auto()
     """A retransmission. Its refusal would leave the sender with an unknown outcome."""
     REPLY = auto()

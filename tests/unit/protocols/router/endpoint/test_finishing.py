@@ -4,7 +4,15 @@ import asyncio
 
 import pytest
 
-from forebay.client.router import Crashed, Dropped, DroppedError, OutcomeUnknown, ProcessSettings, QueueLimits
+from forebay.client.router import (
+    Crashed,
+    Dropped,
+    DroppedError,
+    OutcomeUnknown,
+    ProcessSettings,
+    QueueLimits,
+    ThreadEndedError,
+)
 from forebay.runtime.ending import UNFINISHED
 from support.router.threads import Inbox
 from support.router.virtual import now, scenario, settle
@@ -55,7 +63,7 @@ async def test_pipeline_archives_every_message_that_it_confirms(domain, delay, c
 
 
 @scenario()
-async def test_manual_ack_thread_returns_what_other_processes_still_hold_and_finishes_the_rest(domain):
+async def test_manual_ack_thread_returns_what_other_processes_still_hold_and_finishes_the_rest(domain, caplog):
     archive = Inbox()
     producer = await domain.thread("producer")
     async with domain.connect("stage") as stage:
@@ -69,24 +77,174 @@ async def test_manual_ack_thread_returns_what_other_processes_still_hold_and_fin
         await asyncio.sleep(0.01)
         parse.send("parse", "line", b"local")
 
-    assert archive.bodies == [BODIES[0], b"broadcast", b"local"]
+    assert archive.bodies == [BODIES[0], b"local"]
+    assert "had received were not handled" in caplog.text
     assert await outcomes_of(receipts) == [None, DroppedError, DroppedError]
 
 
-@pytest.mark.parametrize(("is_queued", "seconds"), [(False, 0), (True, TIMEOUT)])
+@pytest.mark.parametrize(("is_local", "seconds"), [(False, 0), (True, 2)])
 @scenario()
-async def test_end_awaits_a_missing_ack_only_for_a_message_that_was_still_queued(domain, is_queued, seconds):
+async def test_end_awaits_a_missing_ack_only_for_a_message_of_its_own_process(domain, is_local, seconds):
     inbox = Inbox()
-    async with domain.connect("stage") as stage:
-        await stage.thread("archive", Inbox(), manual_ack=True)
-        parse = await stage.thread("parse", on_event=inbox.on_event)
-        parse.send("archive", "record")
-        if not is_queued:
+    async with domain.connect("source") as source:
+        async with domain.connect("stage", shutdown_timeout=2) as stage:
+            await stage.thread("archive", Inbox(), manual_ack=True)
+            parse = await (stage if is_local else source).thread("parse", on_event=inbox.on_event)
+            parse.send("archive", "record")
             await settle()
+            left_at = now()
+
+        assert now() - left_at == pytest.approx(seconds, abs=0.1)
+    assert list(map(type, inbox.events)) == [OutcomeUnknown]
+
+
+@pytest.mark.parametrize("has_sender_ended", [False, True])
+@scenario()
+async def test_local_messages_that_a_manual_ack_handler_has_taken_are_stored(domain, has_sender_ended):
+    def store(thread, message):
+        stored.append(message.body)
+        thread.ack(message)
+
+    async def archive(thread, message):
+        asyncio.get_running_loop().call_later(1, store, thread, message)
+
+    stored = []
+    async with domain.connect("stage") as stage:
+        await stage.thread("archive", archive, manual_ack=True)
+        parse = await stage.thread("parse")
+        for body in BODIES:
+            parse.send("archive", "record", body)
+        if has_sender_ended:
+            await parse.end()
+        await settle()
+
+    assert sorted(stored) == BODIES
+
+
+@scenario()
+async def test_message_back_to_an_earlier_stage_does_not_stop_the_pipeline(domain):
+    async def parse(thread, message):
+        if message.name == "line":
+            await passing_to("archive")(thread, message)
+
+    async def archive(thread, message):
+        archived.append(message.body)
+        thread.ack(message)
+        thread.send("parse", "stored")
+
+    archived = []
+    async with domain.connect("stage") as stage:
+        first = await stage.thread("parse", parse)
+        last = await stage.thread("archive", archive, manual_ack=True)
+        first.send("archive", "record", b"early")
+        for body in BODIES:
+            last.send("parse", "line", body)
+
+    assert archived == [b"early", *BODIES]
+
+
+@pytest.mark.parametrize("manual_ack", [False, True])
+@pytest.mark.parametrize("seconds", [0, 0.3], ids=["quick members", "slow members"])
+@scenario()
+async def test_pool_of_the_same_process_gets_every_job(domain, manual_ack, seconds):
+    async def parse(thread, message):
+        thread.send("pool", "record", message.body, balanced=True)
+        await asyncio.sleep(0.02)
+
+    async def archive(thread, message):
+        await asyncio.sleep(seconds)
+        archived.append(message.body)
+        thread.ack(message)
+
+    archived = []
+    async with domain.connect("stage", latency=0.02) as stage:
+        for name in "first", "second":
+            (await stage.thread(name, archive, manual_ack=manual_ack)).join("pool")
+        thread = await stage.thread("parse", parse)
+        for body in BODIES:
+            thread.send("parse", "line", body)
+        await asyncio.sleep(0.15)
         left_at = now()
 
-    assert now() - left_at == pytest.approx(seconds, abs=0.1)
-    assert list(map(type, inbox.events)) == [OutcomeUnknown]
+    assert sorted(archived) == BODIES
+    assert now() - left_at < 3
+
+
+@scenario()
+async def test_queued_job_of_the_same_process_is_not_returned(domain):
+    archive = Inbox()
+    async with domain.connect("stage") as stage:
+        await stage.thread("archive", archive)
+        member = await stage.thread("parse", passing_to("archive"))
+        member.join("pool")
+        for body in BODIES:
+            member.send("parse", "line", body)
+        member.send("pool", "line", b"job", balanced=True)
+        await settle()
+
+    assert archive.bodies == [*BODIES, b"job"]
+
+
+@scenario()
+async def test_cycle_through_a_pool_of_the_same_process_ends(domain):
+    async def crawl(thread, message):
+        await asyncio.sleep(0.05)
+        thread.send("pool", "page", balanced=True)
+
+    ended_at = []
+    async with domain.connect("crawler", shutdown_timeout=2) as process:
+        for name in "first", "second":
+            (thread := await process.thread(name, crawl)).join("pool")
+        thread.send("pool", "page", balanced=True)
+        thread.ended.add_done_callback(lambda _: ended_at.append(now()))
+        await asyncio.sleep(0.3)
+        left_at = now()
+
+    assert ended_at[0] - left_at < 1
+
+
+@pytest.mark.parametrize("recipient", ["work", "pool"])
+@scenario()
+async def test_task_that_feeds_its_process_learns_of_the_end(domain, recipient):
+    async def work(thread, message):
+        await asyncio.sleep(0.05)
+        handled.append(message)
+
+    async def feed():
+        while True:
+            sent.append(source.send(recipient, "job", balanced=recipient == "pool"))
+            await asyncio.sleep(0.02)
+
+    sent, handled = [], []
+    async with domain.connect("stage") as stage:
+        (await stage.thread("work", work)).join("pool")
+        source = await stage.thread("source")
+        feeding = asyncio.create_task(feed())
+        await asyncio.sleep(0.2)
+        left_at = now()
+
+    assert now() - left_at < 1
+    assert len(handled) == len(sent)
+    with pytest.raises(ThreadEndedError):
+        await feeding
+
+
+@scenario()
+async def test_handler_can_pass_on_with_a_send_only_thread_but_not_to_itself(domain):
+    async def work(thread, message):
+        await asyncio.sleep(0.05)
+        output.send("archive", "record", message.body)
+        output.send("work", "again", b"again")
+
+    archive = Inbox()
+    async with domain.connect("stage") as stage:
+        await stage.thread("archive", archive)
+        await stage.thread("work", work)
+        output = await stage.thread("output")
+        for body in BODIES:
+            output.send("work", "line", body)
+
+    assert archive.bodies == BODIES
 
 
 @scenario()
@@ -127,36 +285,70 @@ async def test_send_only_thread_releases_the_handlers_that_wait_for_it(domain):
     assert now() - left_at < 0.1
 
 
-@pytest.mark.parametrize("is_async", [False, True])
 @scenario()
-async def test_threads_that_resend_dropped_messages_finish_their_queues_and_end_promptly(domain, is_async):
-    def resend(thread, event):
-        events.append(event)
-        assert len(events) < 100
+async def test_threads_that_resend_dropped_messages_without_end_stop_at_the_timeout(domain):
+    async def resend(thread, event):
+        await asyncio.sleep(0.01)
         thread.send(event.recipient, "ball")
-
-    async def resend_later(thread, event):
-        await asyncio.sleep(0.001)
-        resend(thread, event)
 
     async def bounce(thread, message):
         await asyncio.sleep(0.01)
         handled.append(message.body)
         thread.send("pong" if thread.name == "ping" else "ping", "ball")
 
-    events, handled = [], []
-    async with domain.connect("game") as process:
-        on_event = resend_later if is_async else resend
-        ping = await process.thread("ping", bounce, on_event=on_event)
-        await process.thread("pong", bounce, on_event=on_event)
+    handled = []
+    async with domain.connect("game", shutdown_timeout=1) as process:
+        ping = await process.thread("ping", bounce, on_event=resend)
+        await process.thread("pong", bounce, on_event=resend)
         for body in BODIES:
             ping.send("ping", "ball", body)
         left_at = now()
 
     assert [body for body in handled if body] == BODIES
-    assert now() - left_at < 1
-    # Each ball is reported once while the thread can send it again, and once in the last report.
-    assert list(map(type, events)) == [Dropped] * 2 * len(BODIES)
+    assert now() - left_at == pytest.approx(1, abs=0.3)
+
+
+@pytest.mark.parametrize("attempts", [3, 30])
+@scenario()
+async def test_on_event_can_try_a_local_thread_several_times_and_then_a_remote_one(domain, attempts):
+    def send(thread, attempt, body):
+        sent[thread.send("stopped" if attempt < attempts else "spare", "record", body)] = attempt, body
+
+    async def parse(thread, message):
+        send(thread, 0, message.body)
+
+    def retry(thread, event):
+        attempt, body = sent.pop(event.original_marker)
+        send(thread, attempt + 1, body)
+
+    sent, spare = {}, Inbox()
+    await domain.thread("spare", spare)
+    async with domain.connect("stage", shutdown_timeout=1) as stage:
+        stopped = await stage.thread("stopped", Inbox(stalled=True))
+        thread = await stage.thread("parse", parse, on_event=retry)
+        thread.send("stopped", "record", flags=0)
+        await settle()
+        stopped.stop()
+        for body in BODIES:
+            thread.send("parse", "line", body)
+
+    assert spare.bodies == BODIES
+
+
+@scenario()
+async def test_pending_event_is_work_that_the_end_waits_for(domain):
+    def redirect(thread, event):
+        thread.send("spare", "job")
+
+    spare = Inbox()
+    await domain.thread("spare", spare)
+    async with domain.connect("shop") as process:
+        shop = await process.thread("shop", Inbox(), on_event=redirect)
+        shop.ending = True
+        shop.send("shop", "job")
+        assert shop.has_work()
+
+    assert len(spare.messages) == 1
 
 
 @scenario()
@@ -226,6 +418,37 @@ async def test_handler_that_collects_a_batch_loses_nothing_silently_with_either_
     assert stored == batch == BODIES[: len(stored)]
     assert outcomes == [None] * len(stored) + [DroppedError] * (len(BODIES) - len(stored))
     assert (stored == BODIES) == (remedy == "flush after the block")
+
+
+@pytest.mark.parametrize("remedy", ["flush while ending", "stop the thread first"])
+@scenario()
+async def test_manual_ack_collector_does_not_delay_the_end_with_either_remedy(domain, remedy):
+    def flush(thread):
+        while batch:
+            stored.append(batch[0].body)
+            thread.ack(batch.pop(0))
+
+    async def collect(thread, message):
+        batch.append(message)
+        if remedy == "flush while ending" and thread.ending:
+            flush(thread)
+        await asyncio.sleep(0.05)
+
+    batch, stored, inbox = [], [], Inbox()
+    async with domain.connect("archive") as process:
+        thread = await process.thread("archive", collect, manual_ack=True)
+        source = await process.thread("source", on_event=inbox.on_event)
+        for body in BODIES:
+            source.send("archive", "record", body)
+        await settle()
+        if remedy == "stop the thread first":
+            thread.stop()
+        flush(thread)
+        left_at = now()
+
+    assert now() - left_at < 1
+    assert list(map(type, inbox.events)) == [Dropped] * (len(BODIES) - len(stored))
+    assert (stored == BODIES) == (remedy == "flush while ending")
 
 
 @scenario()
