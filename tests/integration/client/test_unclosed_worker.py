@@ -74,8 +74,25 @@ def test_exit_hook_that_ends_the_worker_finishes_a_job_of_any_length(run, progra
 
 
 @pytest.mark.parametrize("run", [SCRIPT], indirect=True)
-def test_job_in_a_child_process_finishes_before_its_daemonic_helper_is_terminated(run):
-    assert run(unclosed_programs.worker_runs_in_a_child) == (["first"], 1, "")
+def test_ctrl_c_ends_the_wait_for_a_job(run):
+    assert run(unclosed_programs.ctrl_c_interrupts_the_wait)[:2] == ([], 2)
+
+
+def test_free_slot_takes_jobs_while_the_running_ones_finish(run):
+    assert run(unclosed_programs.free_slot_serves_a_pool_task) == (["first", "second", "third"], 0, "")
+
+
+@pytest.mark.parametrize("run", [SCRIPT], indirect=True)
+@pytest.mark.parametrize(
+    "program", [unclosed_programs.worker_runs_in_a_child, unclosed_programs.hook_outlives_a_daemonic_helper]
+)
+def test_worker_stops_before_a_daemonic_helper_is_terminated(run, program):
+    assert run(program) == (["first"], 1, "")
+
+
+@pytest.mark.parametrize("run", [SCRIPT], indirect=True)
+def test_program_without_a_worker_keeps_the_order_of_its_hooks(run):
+    assert run(unclosed_programs.hook_expects_the_temporary_directory_to_be_gone) == (["cleanup"], 2, "")
 
 
 @pytest.mark.parametrize(

@@ -5,6 +5,7 @@ Each finds the jobs `first` and `second` in its queue, and creates a file in the
 
 import atexit
 import multiprocessing
+import signal
 import sys
 import tempfile
 import threading
@@ -34,14 +35,14 @@ class Exporter:
         self.scratch = Path(self._scratch.name)
         self.started = threading.Semaphore(0)
 
-    def start(self, handler):
+    def start(self, handler, **options):
         """Start a worker, and return it once its first job is running."""
 
         def handle(job):
             self.started.release()
             handler(job)
 
-        worker = self.store.worker(self.queue, handle, prefetch=2)
+        worker = self.store.worker(self.queue, handle, prefetch=2, **options)
         worker.start()
         self.started.acquire()
         return worker
@@ -61,7 +62,7 @@ def _export_after(exporter, event):
 
 
 def _wait_until_suspended(worker):
-    while not worker._worker._is_suspended:
+    while not (worker._worker._is_suspended or worker._worker._outlasted):
         time.sleep(0.01)
 
 
@@ -109,6 +110,27 @@ def exception_ends_the_program(exporter):
     sys.last_value = RuntimeError("as Python records an uncaught exception")
 
 
+def ctrl_c_interrupts_the_wait(exporter):
+    def handle(_):
+        has_started.wait()
+        _wait_until_suspended(worker)
+        # A signal that arrives just before the main thread blocks does not wake it.
+        while not has_interrupted.wait(CLEANUP_SECONDS):
+            signal.pthread_kill(threading.main_thread().ident, signal.SIGINT)
+        threading.Event().wait()
+
+    def interrupt(*_):
+        if not has_interrupted.is_set():
+            has_interrupted.set()
+            raise KeyboardInterrupt
+
+    sys.unraisablehook = id
+    signal.signal(signal.SIGINT, interrupt)
+    has_started, has_interrupted = threading.Event(), threading.Event()
+    worker = exporter.start(handle)
+    has_started.set()
+
+
 def exit_hook_closes_the_worker(exporter):
     worker_module.HANDOVER_SECONDS = 0
     is_cleaning_up = threading.Event()
@@ -153,6 +175,45 @@ def exit_hook_waits_for_a_further_job(exporter):
     worker = exporter.start(handle)
     has_started.set()
     atexit.register(exporter.started.acquire)
+
+
+def free_slot_serves_a_pool_task(exporter):
+    def handle(job):
+        if job.body == b"first":
+            has_answered.wait()
+        exporter.export(job)
+        if job.body == b"third":
+            has_answered.set()
+
+    def ask():
+        _wait_until_suspended(worker)
+        exporter.store.publish(exporter.queue, "third", exchange="")
+
+    has_answered = threading.Event()
+    worker = exporter.start(handle, concurrency=2)
+    while not Path(exporter.directory, "second.done").exists() or worker._worker.running_jobs > 1:
+        time.sleep(0.01)
+    ThreadPoolExecutor().submit(ask)
+
+
+def hook_outlives_a_daemonic_helper(exporter):
+    def handle(job):
+        has_started.wait()
+        _wait_until_suspended(worker)
+        if job.body == b"first":
+            exporter.export(job)
+
+    worker_module.PAUSE_SECONDS = 600
+    has_started, context = threading.Event(), multiprocessing.get_context("spawn")
+    context.Process(target=time.sleep, args=(600,), daemon=True).start()
+    worker = exporter.start(handle)
+    has_started.set()
+    # This hook runs after that of `multiprocessing`, while a worker that had only paused would continue.
+    EARLY_HOOKS.append(lambda: worker._worker._stopped or sys.stderr.write("the worker is still running"))
+
+
+def hook_expects_the_temporary_directory_to_be_gone(exporter):
+    EARLY_HOOKS.append(lambda: exporter.scratch.exists() or Path(exporter.directory, "cleanup.done").touch())
 
 
 def _work_with_a_daemonic_helper(*arguments):

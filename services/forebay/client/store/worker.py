@@ -74,6 +74,8 @@ class Worker:
         self._inbox: Inbox
         """Carries the settlements and the outcomes of plain handlers."""
         self._jobs: set[asyncio.Task[None]] = set()
+        self._outlasted: set[asyncio.Task[None]] = set()
+        """Jobs whose slots stay closed after they have ended."""
         self._wakeup = asyncio.Event()
         """Set when a job ends, or the worker is stopped or resumed."""
         self._stopped = False
@@ -133,6 +135,12 @@ class Worker:
         """The number of jobs that have started and not ended."""
         return len(self._jobs)
 
+    async def _outlast_jobs(self, seconds: float) -> None:
+        """Wait for the running jobs, and start none in their place. The free slots go on serving."""
+        self._outlasted = set(self._jobs)
+        if self._jobs:
+            await asyncio.wait(self._outlasted, timeout=seconds)
+
     async def _suspend(self, seconds: float) -> None:
         """Start no job, and wait for the running ones. Until `_resume`, ignore what plain handlers do after that."""
         self._is_suspended = True
@@ -146,6 +154,7 @@ class Worker:
         if self._ended:
             return
         self._is_suspended = False
+        self._outlasted = set()
         self._inbox.release()
         self._wakeup.set()
 
@@ -184,7 +193,8 @@ class Worker:
             await self._wait_while(self._is_full)
 
     def _is_full(self) -> bool:
-        return len(self._jobs) >= self._concurrency
+        jobs = self._jobs | self._outlasted if self._outlasted else self._jobs
+        return len(jobs) >= self._concurrency
 
     async def _wait_while(self, condition: Callable[[], bool]) -> None:
         while condition() and not self._stopped:
@@ -233,7 +243,7 @@ class Worker:
         return job
 
     def _take_job(self) -> Delivery | None:
-        delivery = None if self._is_suspended else self._consumer._take()
+        delivery = None if self._is_suspended or self._outlasted else self._consumer._take()
         return delivery and self._as_job(delivery)
 
     async def _run_job(self, delivery: Delivery) -> None:

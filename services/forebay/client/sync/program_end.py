@@ -1,7 +1,8 @@
 """Calls a library at the moments of a program's end at which Python has not yet removed anything.
 
 Python ends in three steps. It shuts down the pools of `concurrent.futures`, waits for the threads that are not daemons,
-and runs the `atexit` hooks, newest first. Those hooks delete temporary files, and terminate daemonic child processes.
+and runs the `atexit` hooks, newest first. One hook runs the finalizers, which delete temporary files. Another belongs
+to `multiprocessing`, and terminates daemonic children.
 """
 
 import atexit
@@ -10,47 +11,72 @@ import sys
 import threading
 import weakref
 from collections.abc import Callable
-from functools import cache
+from typing import Any
 
 FIRST_PRIORITY = 1000
 """Above that of every finalizer of `multiprocessing` itself."""
+_FINALIZE: Any = weakref.finalize
 
 
-def call_before_cleanup(function: Callable[[], None]) -> None:
-    """Call a function before the hooks, and also before the first step unless a thread of the program is left."""
-    shut_down = vars(threading)["_shutdown"]  # Every supported Python looks it up for the first two steps.
+class ProgramEnd:
+    """Calls `pause` when the program's threads have ended, and `finish` before files or children are removed.
 
-    def shut_down_between_calls() -> None:
+    The program's own hooks run in between, if it has registered them after this object was created.
+    """
+
+    def __init__(self, is_needed: Callable[[], bool], pause: Callable[[], None], finish: Callable[[], None]) -> None:
+        """Python's end stays as it is unless `is_needed` then returns true."""
+        self._is_needed = is_needed
+        self._pause = pause
+        self._finish = finish
+        self._has_older_finalizers = _FINALIZE._registered_with_atexit
+        self._postpones_finalizers = False
+        self._watching_pid = 0
+        # Every supported Python looks this function up for the first two steps.
+        self._shut_down = vars(threading)["_shutdown"]
+        vars(threading)["_shutdown"] = self._end_threads
+        atexit.register(self._end_hooks)
+
+    def watch_children(self) -> None:
+        """Call this early in a child of `multiprocessing`, which terminates its own children before the first step."""
+        util = sys.modules.get("multiprocessing.util")
+        if util and self._watching_pid != os.getpid():
+            self._watching_pid = os.getpid()
+            util.Finalize(None, self._end_children, exitpriority=FIRST_PRIORITY)
+
+    def _end_threads(self) -> None:
         try:
-            _call_in_last_thread(function)
+            if _is_last_thread():
+                self._prepare()
         finally:
-            shut_down()
-        function()
+            self._shut_down()
+        self._prepare()
 
-    vars(threading)["_shutdown"] = shut_down_between_calls
+    def _prepare(self) -> None:
+        if not self._is_needed():
+            return
+        self._pause()
+        self.watch_children()
+        if not self._has_older_finalizers:
+            self._postpones_finalizers = True
+            atexit.unregister(_FINALIZE._exitfunc)
+
+    def _end_children(self) -> None:
+        children = sys.modules["multiprocessing"].active_children()
+        if _is_last_thread() and any(child.daemon for child in children) and self._is_needed():
+            self._finish()
+
+    def _end_hooks(self) -> None:
+        try:
+            if self._is_needed():
+                self._finish()
+        finally:
+            if self._postpones_finalizers:
+                _FINALIZE._exitfunc()
 
 
-def call_before_child_cleanup(function: Callable[[], None]) -> None:
-    """Do the same in a child of `multiprocessing`, which terminates its own children before the first step."""
-    _register_finalizer(function, os.getpid())
-
-
-def call_before_finalizers(function: Callable[[], None]) -> None:
-    """Call a function after the hooks that the program registers from now on, and before temporary files go."""
-    weakref.finalize(function, int).detach()  # The first finalizer registers the hook that runs all of them.
-    atexit.register(function)
-
-
-@cache
-def _register_finalizer(function: Callable[[], None], pid: int) -> None:
-    multiprocessing = sys.modules.get("multiprocessing")
-    if multiprocessing and multiprocessing.parent_process():
-        multiprocessing.util.Finalize(None, _call_in_last_thread, (function,), exitpriority=FIRST_PRIORITY)
-
-
-def _call_in_last_thread(function: Callable[[], None]) -> None:
-    if not any(map(_continues_program, threading.enumerate())):
-        function()
+def _is_last_thread() -> bool:
+    return not any(map(_continues_program, threading.enumerate()))
 
 
 def _continues_program(thread: threading.Thread) -> bool:

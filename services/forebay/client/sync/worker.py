@@ -7,12 +7,13 @@ from concurrent.futures import Future, wait
 from contextlib import suppress
 from contextvars import ContextVar
 from functools import partial
+from time import monotonic
 from typing import Self
 
 from forebay.client.errors import ClientError, ClosedError
 from forebay.client.store.worker import Worker
 from forebay.client.sync.background import LOOP, SIGNAL_POLL_SECONDS
-from forebay.client.sync.program_end import call_before_child_cleanup, call_before_cleanup, call_before_finalizers
+from forebay.client.sync.program_end import ProgramEnd
 from forebay.runtime.ending import HANDOVER_SECONDS, hand_over, log_unfinished, until
 from forebay.util.library_log import LibraryLogger
 
@@ -41,6 +42,8 @@ class SyncWorker:
         self._worker = worker
         self._ended: Future[BaseException | None] | None = None
         self._is_closing = False
+        self._deadline = 0.0
+        """When the present wait of an ending program is over."""
 
     def __enter__(self) -> Self:
         self.start()
@@ -58,7 +61,7 @@ class SyncWorker:
         if self._ended is not None:
             raise ClosedError("a worker runs only once: create another")
         self._ended = asyncio.run_coroutine_threadsafe(self._run(), LOOP.get())
-        call_before_child_cleanup(_pause_workers)
+        _PROGRAM_END.watch_children()
         _RUNNING.add(self)
         self._ended.add_done_callback(lambda _: _RUNNING.discard(self))
 
@@ -97,28 +100,33 @@ class SyncWorker:
         return self._ended.result()
 
     def _time_for_jobs(self) -> float:
-        """Return 0 if an exception has ended the program, or it has abandoned a `close`."""
+        """Return 0 if an exception has ended the program, or Ctrl-C has interrupted a wait for the jobs."""
         return 0.0 if self._is_closing or hasattr(sys, "last_value") else HANDOVER_SECONDS
 
     async def _pause(self) -> None:
         """Let the running jobs finish, and start no other unless a hook, a pool task or a child keeps Python alive."""
         if not self._worker._is_suspended:
-            await self._worker._suspend(self._time_for_jobs())
+            self._deadline = monotonic() + self._time_for_jobs()
+            await self._worker._outlast_jobs(self._time_left())
+            await self._worker._suspend(self._time_left())
             await hand_over(self._worker._consumer._settle_jobs(), REPORT_SECONDS)
             asyncio.get_running_loop().call_later(PAUSE_SECONDS, self._worker._resume)
 
     async def _finish(self) -> None:
         """Stop, and return to the queue the jobs that would run into Python's cleanup."""
         if not self._worker._is_suspended:
-            await self._worker._suspend(self._time_for_jobs())
+            self._deadline = monotonic() + self._time_for_jobs()
+            await self._worker._suspend(self._time_left())
         unfinished = self._worker.running_jobs
         problem = "jobs were still running, so they return to the queue"
         log_unfinished("worker", unfinished, problem, "call the worker's `close` before the program ends")
         if unfinished:
             await self._worker._abandon()
         self.stop()
-        seconds = REPORT_SECONDS if unfinished else max(REPORT_SECONDS, self._time_for_jobs())
-        await hand_over(until(lambda: self not in _RUNNING), seconds)
+        await hand_over(until(lambda: self not in _RUNNING), max(REPORT_SECONDS, self._time_left()))
+
+    def _time_left(self) -> float:
+        return max(0.0, self._deadline - monotonic())
 
     async def _run(self) -> BaseException | None:
         """Return an error instead of raising it, because a handler's `SystemExit` would end the shared loop."""
@@ -135,12 +143,18 @@ def _for_each_worker(step: Callable[[SyncWorker], Awaitable[None]]) -> None:
     async def run_together() -> None:
         await asyncio.gather(*map(step, list(_RUNNING)))
 
-    if _RUNNING:
-        with suppress(ClientError, TimeoutError):
-            loop = LOOP.get()  # It raises in a forked process, whose workers are those of its parent.
+    with suppress(ClientError, TimeoutError):
+        loop = LOOP.get()  # It raises in a forked process, whose workers are those of its parent.
+        try:
             asyncio.run_coroutine_threadsafe(run_together(), loop).result(STEP_SECONDS)
+        except KeyboardInterrupt:
+            for worker in list(_RUNNING):
+                worker._is_closing = True
+            raise
 
 
-_pause_workers = partial(_for_each_worker, SyncWorker._pause)
-call_before_cleanup(_pause_workers)
-call_before_finalizers(partial(_for_each_worker, SyncWorker._finish))
+_PROGRAM_END = ProgramEnd(
+    is_needed=lambda: bool(_RUNNING),
+    pause=partial(_for_each_worker, SyncWorker._pause),
+    finish=partial(_for_each_worker, SyncWorker._finish),
+)
