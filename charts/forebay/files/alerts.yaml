@@ -471,8 +471,9 @@ groups:
         annotations:
           summary: "Peers of {{ $labels.namespace }}/{{ $labels.pod }} did not acknowledge reliable samples."
           runbook: >-
-            A subscriber's session ended with samples in flight, which may not have arrived. The node's log names the
-            peer and the cause, and the publishers were notified. If outages outlast spec.resumePeriod, raise it.
+            A subscriber's session ended with samples in flight, which may not have arrived, or all subscribers of a
+            sample were closing. The node's log names the peer and the cause, and the publishers were notified. If
+            outages outlast spec.resumePeriod, raise it.
       - alert: ForebayConduitSubscriptionBlocked
         expr: max by (namespace, pod, subscription) (forebay_conduit_subscription_blocked) > 0
         for: 5m

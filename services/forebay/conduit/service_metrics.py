@@ -64,7 +64,8 @@ def _durable(node: ServiceNode) -> Iterator[Metric]:
 
 def _sessions(node: ServiceNode) -> Iterator[Metric]:
     core = node.runtime.core
-    yield _counter("lost", "Reliable samples that were unacknowledged when a session ended.", core.transmission.lost)
+    lost = "Reliable samples that were unacknowledged when a session ended, or whose subscribers were all closing."
+    yield _counter("lost", lost, core.transmission.lost)
     yield _counter("retransmitted", "Samples that were sent again.", core.transmission.retransmitted)
     yield _gauge("suspended_sessions", "Sessions that are waiting for their peer to return.", suspended(node))
     yield _counter("resumed_sessions", "Sessions that resumed after an outage.", core.sessions.resumed)

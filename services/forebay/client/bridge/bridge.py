@@ -61,7 +61,7 @@ class BridgeCounters:
     unmatched: int = 0
     """Samples from zenoh that no conduit peer subscribed to. They also count as forwarded."""
     lost: int = 0
-    """Samples from zenoh that a conduit peer had not acknowledged when its session ended."""
+    """Samples from zenoh that a conduit peer had not taken when it closed or its session ended."""
 
     @property
     def dropped(self) -> int:

@@ -91,7 +91,7 @@ class Publisher:
         self.unmatched = 0
         """Number of samples that no subscriber took."""
         self.lost_samples = 0
-        """Number of reliable samples that a subscribing peer had not acknowledged when its session ended."""
+        """Number of reliable samples that a subscribing peer had not taken when it closed or its session ended."""
         self._writer = writer
         self._gatherer = writer.gatherer
         self._congestion = congestion

@@ -1,7 +1,7 @@
 """Finds the pod of a ConduitNode that has a durable subscription. Each pod has its own, and knows no others.
 
 - A pod that does not answer may have the subscription, so it is not created elsewhere meanwhile.
-- A client that only reads does not wait for slow pods once it has found a copy without a consumer.
+- Once a pod has the subscription, slow pods are awaited only to delete it, or if it refuses a consumer.
 - The only pod is reached through the Service, whose address survives a restart.
 - The pods know their number better than a Secret, which may be old.
 - A client that has never reached a pod, although the Service answers, can reach only the Service, and uses that.
@@ -72,7 +72,7 @@ class _Answer(NamedTuple):
     @property
     def ends_search(self) -> bool:
         """Whether a search for a subscription can go on without the answers of the other pods."""
-        return self.is_reached and ((self.has_subscription and not self.is_consumed) or self.is_denied)
+        return self.is_reached and (self.has_subscription or self.is_denied)
 
     @property
     def replicas(self) -> int:
@@ -106,14 +106,14 @@ class Pods:
 
     async def locate(self, name: str, purpose: Purpose) -> list[ClientChannel]:
         """Return the pods that have a subscription, those without a consumer first. If none has it, return pod 0."""
-        return await self._locate(name, purpose, _search if purpose is Purpose.INSPECT else _ask_all)
+        return await self._locate(name, purpose, _ask_all if purpose is Purpose.DELETE else _search)
 
     async def copies_to_consume(self, name: str) -> AsyncGenerator[ClientChannel, None]:
         """Yield the pods to try. Slow ones are awaited only if the caller has found the others' copies in use."""
         prompt = await self._locate(name, Purpose.CONSUME, _search)
         for channel in prompt:
             yield channel
-        for channel in await self.locate(name, Purpose.CONSUME):
+        for channel in await self._locate(name, Purpose.CONSUME, _ask_all):
             if channel not in prompt:
                 yield channel
 

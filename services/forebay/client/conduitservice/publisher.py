@@ -87,7 +87,7 @@ class Publisher:
         self.unmatched = 0
         """Number of accepted samples that no subscriber took. `drained` and `deliver` bring it up to date."""
         self.lost_samples = 0
-        """Number of accepted samples that a subscribing peer had not acknowledged when its session ended."""
+        """Number of accepted samples that a subscribing peer had not taken when it closed or its session ended."""
         self._lost_before = 0
         """The part of `lost_samples` from earlier attachments."""
         self._accepted = self._drained = self._unknown = self._reported = 0
@@ -248,8 +248,8 @@ class Publisher:
 
         Raises:
             SamplesLostError: Since the previous call, a subscriber's session ended or the connection to the service
-                was lost, while accepted samples were not known to be acknowledged. Also if samples missed a durable
-                subscription that is away.
+                was lost, while accepted samples were not known to be acknowledged. Also if all subscribers of a
+                sample were closing, or if samples missed a durable subscription that is away.
             ServiceError: The publisher or its attachment failed permanently.
             ClosedError: The publisher is closed.
         """

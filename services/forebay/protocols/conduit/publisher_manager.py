@@ -163,7 +163,9 @@ class PublisherManager:
         if reliable and targets.own and not self.loopback.has_room(uri):
             raise WindowFullError(conduit, 0, len(samples))
         if writers := self._transmission.reaching(conduit, targets.peers):
-            fan_out = FanOut(conduit, writers, Origin(None, uri, targets.peers))
+            destinations = (len(targets.peers) if conduit >= 0 else 1) + bool(targets.own)
+            tally = None if targets.buffered else DiscardTally(destinations)
+            fan_out = FanOut(conduit, writers, Origin(None, uri, targets.peers, tally))
             write = fan_out.write(MESSAGE_ENCODER, messages, now, reliable=reliable)
             if reliable and targets.own:
                 fan_out.note_local_subscribers()

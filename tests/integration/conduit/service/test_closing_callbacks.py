@@ -74,6 +74,7 @@ async def test_closing_device_holds_up_neither_the_sender_nor_another_subscriber
     subscription = healthy.subscribe(URI)
     await office.until(lambda: publisher.matched)
     commands = [b"x" * 1000] * 100  # More than a window holds.
+    is_leaving, has_ended = asyncio.Event(), asyncio.Event()
 
     async def obey(delivery):
         handled.extend(delivery.payloads)
@@ -83,19 +84,19 @@ async def test_closing_device_holds_up_neither_the_sender_nor_another_subscriber
         async with device(address, close_timeout=600) as node:
             node.subscribe(URI, obey)
             await eventually(lambda: handled)
+            node.stop_intake()
+            is_leaving.set()
 
-    has_ended = asyncio.Event()
     running = asyncio.create_task(run_device())
     written = 0
     try:
         async with asyncio.timeout(30):
-            while not publisher.lost_samples:
+            while not is_leaving.is_set():
                 await publisher.write([b"probe"])
                 written += 1
                 await asyncio.sleep(0.01)
-            with pytest.raises(SamplesLostError, match="the peer was closing"):
-                await office.drained()
             assert await publisher.deliver(commands) == 1
+            await office.drained()
         assert not running.done()
     finally:
         has_ended.set()

@@ -68,16 +68,15 @@ async def test_silent_pod_does_not_delay_a_subscription_that_another_has(
         assert (await client.subscription("archive")).uri == "pod 2"
         async with client.consume("archive") as consumer:
             assert consumer.incarnation == "pod 2"
+        pods[2].is_consumed = True
+        assert (await client.subscription("archive")).uri == "pod 2"
+        assert await create(client) == "pod 2"
     await eventually(lambda: not pods[silent].open_calls)
 
 
 async def consume(client):
     async with client.consume("archive") as consumer:
         return consumer.incarnation
-
-
-async def inspect(client):
-    return (await client.subscription("archive")).uri
 
 
 async def answer_late(pod, call):
@@ -90,12 +89,11 @@ async def answer_late(pod, call):
     return await calling
 
 
-@pytest.mark.parametrize("call", [consume, inspect, create])
-async def test_slow_pod_is_awaited_if_the_prompt_copy_has_a_consumer(pods, client, monkeypatch, call):
+async def test_consumer_waits_for_a_slow_pod_if_the_prompt_copy_is_in_use(pods, client, monkeypatch):
     monkeypatch.setattr(pods_module, "PROMPT_SECONDS", 0)
     pods[0].has_subscription = pods[0].is_consumed = pods[2].has_subscription = True
     pods[0].refuses_consumer = "CONSUMER_ATTACHED"
-    assert await answer_late(pods[2], call(client)) == "pod 2"
+    assert await answer_late(pods[2], consume(client)) == "pod 2"
 
 
 @pytest.mark.parametrize("is_consumed", [True, False])

@@ -74,23 +74,40 @@ class RangeSet:
 
 
 class DiscardTally:
-    """Decides which samples are unmatched: those that all of their destinations have discarded."""
+    """Decides the outcome of the samples that all of their destinations have discarded.
 
-    __slots__ = ("_destinations", "_discarded", "_on_unmatched")
+    They are lost if all of those were closing, and otherwise unmatched.
+    """
 
-    def __init__(self, destinations: int, on_unmatched: Callable[[int, int], None]) -> None:
+    __slots__ = ("_destinations", "_discarded", "_given_up", "_on_unmatched")
+
+    def __init__(self, destinations: int, on_unmatched: Callable[[int, int], None] = lambda *_: None) -> None:
         """`destinations` is the number of nodes that get each sample. `on_unmatched` gets a range of positions."""
         self._destinations = destinations
         self._on_unmatched = on_unmatched
         self._discarded: dict[int, RangeSet] = {}
+        self._given_up: dict[int, RangeSet] = {}
 
     def add(self, destination: int, first: int, stop: int) -> None:
         """Record that a peer, or `LOCAL`, has discarded the publisher's samples in a range of positions."""
-        self._discarded.setdefault(destination, RangeSet()).add(first, stop)
-        if len(self._discarded) < self._destinations:
-            return
-        common = [(first, stop)]
-        for discarded in self._discarded.values():
-            common = [part for each in common for part in discarded.within(*each)]
-        for each in common:
+        for each in self._record(self._discarded, destination, first, stop):
             self._on_unmatched(*each)
+
+    def give_up(self, peer: int, first: int, stop: int) -> int:
+        """Like `add`, for a closing peer. Return how many of the samples are now lost."""
+        lost = self._record(self._given_up, peer, first, stop)
+        for start, end in [*lost, (stop, stop)]:
+            if first < start:
+                self.add(peer, first, start)
+            first = end
+        return sum(end - start for start, end in lost)
+
+    def _record(self, reports: dict[int, RangeSet], destination: int, first: int, stop: int) -> list[Range]:
+        """Add a range to the reports of a destination, and return the parts that all destinations have reported."""
+        reports.setdefault(destination, RangeSet()).add(first, stop)
+        if len(reports) < self._destinations:
+            return []
+        common = [(first, stop)]
+        for reported in reports.values():
+            common = [part for each in common for part in reported.within(*each)]
+        return common

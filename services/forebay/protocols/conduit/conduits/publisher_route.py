@@ -111,7 +111,7 @@ class Receipt:
     def __init__(self, publisher: Publisher, route: PublisherRoute, since: int | None = None) -> None:
         """From the position `since`, it also waits for former subscribers, who alone know what they took.
 
-        It always waits for those that are closing, whose samples are lost.
+        It always waits for those that are closing, whose samples may be lost.
         """
         self._since = inf if since is None else since
         self._publisher = publisher

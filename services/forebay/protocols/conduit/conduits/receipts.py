@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, NamedTuple
 from forebay.protocols.conduit.conduits.discards import LOCAL
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
 
-    from forebay.protocols.conduit.conduits.discards import DiscardTally
+    from forebay.protocols.conduit.conduits.discards import DiscardTally, Range
     from forebay.protocols.conduit.conduits.publisher import Publisher
 
 MAX_FORFEITS = 256
@@ -38,7 +38,7 @@ class Origin(NamedTuple):
     peers: tuple[int, ...]
     """Slot indexes of the subscribers."""
     tally: DiscardTally | None = None
-    """None if no discard can make the samples unmatched."""
+    """None if a buffer takes the samples, so that discards do not matter."""
 
     def has_unmatched(self, first: int, stop: int) -> bool:
         """Return whether any sample in a range of positions is unmatched."""
@@ -88,6 +88,21 @@ class OriginLog:
 
     def discard(self, peer: int, first: int, stop: int) -> None:
         """Record that a peer, or `LOCAL`, had no subscriber for a range of sequence numbers."""
+        for _, tally, positions in self._tallied(peer, first, stop):
+            tally.add(peer, *positions)
+
+    def give_up(self, peer: int, first: int, stop: int) -> Counter[Origin]:
+        """Like `discard`, for a closing peer. Return how many samples each origin loses."""
+        lost: Counter[Origin] = Counter()
+        for origin, tally, positions in self._tallied(peer, first, stop):
+            if count := tally.give_up(peer, *positions):
+                lost[origin] += count
+        if lost:
+            self._note_forfeit(peer, first)
+        return lost
+
+    def _tallied(self, peer: int, first: int, stop: int) -> Iterator[tuple[Origin, DiscardTally, Range]]:
+        """Yield the origins and positions of the samples for a peer in a range of sequence numbers."""
         for run in self._runs:
             if run.first >= stop:
                 break
@@ -96,9 +111,9 @@ class OriginLog:
                 continue
             if not run.fragmented:
                 offset = run.position - run.first
-                tally.add(peer, offset + max(first, run.first), offset + min(stop, run.stop))
+                yield run.origin, tally, (offset + max(first, run.first), offset + min(stop, run.stop))
             elif run.stop <= stop:
-                tally.add(peer, run.position, run.position + 1)
+                yield run.origin, tally, (run.position, run.position + 1)
 
     def includes(self, publisher: Publisher) -> bool:
         """Return whether any of the samples is from a publisher."""
@@ -109,20 +124,14 @@ class OriginLog:
         while self._runs and self._runs[0].stop <= base:
             self._runs.popleft()
 
-    def forfeit(self, peer: int, first: int, stop: int) -> Counter[Origin]:
-        """Return how many of the samples for a peer, in a range of sequence numbers, each origin loses."""
+    def forfeit(self, peer: int, acked: int) -> Counter[Origin]:
+        """Return how many of the samples for a peer, from `acked` onwards, each origin loses."""
         lost: Counter[Origin] = Counter()
         for run in self._runs:
-            if run.first >= stop:
-                break
-            if run.stop <= first or peer not in run.origin.peers:
-                continue
-            if not run.fragmented:
-                lost[run.origin] += min(stop, run.stop) - max(first, run.first)
-            elif run.stop <= stop:
-                lost[run.origin] += 1
+            if run.stop > acked and peer in run.origin.peers:
+                lost[run.origin] += 1 if run.fragmented else run.stop - max(run.first, acked)
         if lost:
-            self._note_forfeit(peer, first)
+            self._note_forfeit(peer, acked)
         return lost
 
     def _note_forfeit(self, peer: int, first: int) -> None:

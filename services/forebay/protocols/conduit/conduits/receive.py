@@ -122,7 +122,7 @@ class ReceiveConduit:
         self.discarded: RangeSet | None = None
         """The samples that no subscriber took, numbered like `_accepted`, until the sender is known to have heard."""
         self.has_given_up = False
-        """Whether the closing node has discarded samples that were for a subscriber. All then count as lost."""
+        """Whether the closing node has discarded samples that were for a subscriber. All then have flag L."""
         self._accepted = 0
         """Number of samples before the expected one. It does not wrap."""
         self._numbers = numbers

@@ -166,7 +166,7 @@ class TransmitConduit:
         self.numbers = SequenceSpace(link.number_bits or settings.number_bits)
         self.members = ConduitMembers()
         self.closing_members: set[int] = set()
-        """The members that will report the rest of their samples as lost."""
+        """The members that will give up the rest of their samples."""
         self.window = _new_window(settings, self.numbers, first, selective=link.selective)
         self.origins = OriginLog()
         self.waiters = Waiters()
@@ -411,7 +411,7 @@ class TransmitConduit:
         with self._lock:
             lost: Counter[Origin] = Counter()
             if peer in self.members:
-                lost = self.origins.forfeit(peer, self.members.acked(peer), self.end)
+                lost = self.origins.forfeit(peer, self.members.acked(peer))
             self.members.leave(peer)
             self._release()
             self._flight.discard(self.window.base)
@@ -452,16 +452,10 @@ class TransmitConduit:
             mask = message.mask if isinstance(message, AckNack) else None
             return [] if mask is None else self._on_request(peer, number, mask, now)
 
-    def forfeit(self, peer: int, message: DiscardAck) -> Counter[Origin]:
-        """Before `acknowledge`, and with the lock held: return the samples that a closing peer reports as lost."""
-        lost: Counter[Origin] = Counter()
-        if peer in self.members:
-            for first, stop in self._new_discards(peer, message):
-                lost += self.origins.forfeit(peer, first, stop)
-        return lost
-
-    def _new_discards(self, peer: int, message: DiscardAck) -> list[tuple[int, int]]:
+    def new_discards(self, peer: int, message: DiscardAck) -> list[tuple[int, int]]:
         """Return the ranges of discarded sequence numbers that the peer has not acknowledged before."""
+        if peer not in self.members:
+            return []
         number, acked = self.numbers.after(message.ack.number, self.window.base), self.members.acked(peer)
         if not acked < number <= self.window.sent:
             return []
@@ -470,7 +464,7 @@ class TransmitConduit:
     def _on_discards(self, peer: int, message: DiscardAck, now: float) -> list[OutgoingDatagram]:
         acked = self.members.acked(peer)
         if not message.is_loss:
-            for first, stop in self._new_discards(peer, message):
+            for first, stop in self.new_discards(peer, message):
                 self.origins.discard(peer, first, stop)
         found = self.acknowledge(peer, message.ack, now)
         if len(message.ranges) > MAX_REPEATED_DISCARDS:

@@ -14,6 +14,7 @@ from forebay.protocols.conduit.conduits.writer import ConduitWriter
 from forebay.protocols.conduit.errors import UnknownPeerError
 from forebay.protocols.conduit.session.problems import ProblemKind, Report
 from forebay.protocols.conduit.wire.authentication import OVERHEAD
+from forebay.protocols.conduit.wire.extras import Extra
 from forebay.protocols.conduit.wire.messages import DiscardAck
 from forebay.protocols.congestion import CongestionController
 
@@ -228,7 +229,10 @@ class TransmitManager:
         with self._lock:
             # The loss is counted first, because the acknowledgement wakes those who wait for the outcome.
             if isinstance(message, DiscardAck) and message.is_loss:
-                self._on_losses(peer, conduit.forfeit(peer.index, message))
+                if Extra.LOSSES in peer.extras.offered:
+                    self._on_closing(peer, conduit, message)
+                else:
+                    message = message._replace(is_loss=False)
             answer = conduit.acknowledge(peer.index, message, now)
         # A cumulative acknowledgement looks the same if the subscriber is only slow.
         if was_blocked and _is_selective(peer, conduit) and not peer.suspended:
@@ -265,9 +269,11 @@ class TransmitManager:
                 self._forget(writer)
         return min(list(self._busy.values()), default=inf)
 
-    def _on_losses(self, peer: Peer, lost: Counter[Origin]) -> None:
-        if lost:
-            self._record(peer, lost, CLOSING)
+    def _on_closing(self, peer: Peer, conduit: TransmitConduit, message: DiscardAck) -> None:
+        ranges = conduit.new_discards(peer.index, message)
+        for first, stop in ranges:
+            self._record(peer, conduit.origins.give_up(peer.index, first, stop), CLOSING)
+        if ranges:
             self.closing.append(peer)
             for each in self._writers.get(peer.index, ()):
                 each.conduit.closing_members.add(peer.index)

@@ -19,7 +19,7 @@ I: Final = 0x20  # noqa: E741 (the protocol's name)
 H: Final = 0x20
 """SACK: a subscriber refuses samples, so the sender must hold back new ones."""
 L: Final = 0x20
-"""DISCARD: the samples are lost, because their subscriber is closing."""
+"""DISCARD: the subscriber of the samples is closing."""
 R: Final = 0x40
 """Data and SYNCH: the reliable channel."""
 C: Final = 0x40

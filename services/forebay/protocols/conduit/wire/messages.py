@@ -308,7 +308,7 @@ class DiscardAck(NamedTuple):
     ranges: tuple[tuple[int, int], ...]
     """Ascending ranges, each excluding its end, as negative offsets from the number of the acknowledgement."""
     is_loss: bool = False
-    """Whether the samples were for a subscriber that is closing, so that they are lost rather than unmatched."""
+    """Whether the samples were for a subscriber that is closing, so that they are lost if all others are too."""
 
     @property
     def conduit(self) -> int:

@@ -1,7 +1,8 @@
-"""A closing node does not hold up its senders, and they count exactly the samples that it has not taken."""
+"""A closing node does not hold up its senders, and the samples that only closing nodes got are lost."""
 
 import pytest
 
+from forebay.protocols.conduit.participant import Participant
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from support.conduit.simulated_network import GROUP, Impairments, SimNet, numbered
 
@@ -42,9 +43,86 @@ def test_other_subscriber_gets_everything_while_a_node_closes(group, count, size
     source.write(publisher, b"not for the closing node")
     net.run(5)
     assert healthy.received[RID] == [*samples, b"not for the closing node"]
-    assert lost(source) == count - len(closing.received[RID]) > 0
+    assert len(closing.received[RID]) < count
+    assert (lost(source), receipt.lost, source.listener.discards) == (0, False, [])
+
+
+@pytest.mark.parametrize("group", [None, GROUP])
+@pytest.mark.parametrize("size", [1000, 10_000])
+@pytest.mark.parametrize("names", ["a", "ab"])
+def test_samples_are_lost_if_all_subscribers_are_closing(group, size, names):
+    net = SimNet(impairments=Impairments(0.05, 0.02, (0.01, 0.03)))
+    source = start(net, "source", group)
+    nodes = [start(net, name, group) for name in names]
+    publisher = source.publish(RID)
+    for node in nodes:
+        subscribe(node)
+    net.run(10)
+    source.write(publisher, *numbered(30, size))
+    receipt = source.node.receipt(publisher)
+    net.run_until(lambda: nodes[0].received[RID])
+    for node in nodes:
+        node.node.reception.is_closing = True
+    net.run_until(lambda: receipt.settled, limit=30)
+    assert source.node.publisher(publisher).lost == 30 - max(len(node.received[RID]) for node in nodes) > 0
     assert receipt.lost
     assert not source.listener.discards
+
+
+def closing_subscriber(offered=EARLIER | Extra.LOSSES):
+    """Return a network, a source with these extensions, its publisher, and its closing subscriber."""
+    net = SimNet(impairments=Impairments(delay=(0.3, 0.3)))
+    source, closing = start(net, "source", offered=offered), start(net, "closing")
+    publisher = source.publish(RID)
+    subscribe(closing)
+    net.run(10)
+    closing.node.reception.is_closing = True
+    return net, source, publisher, closing
+
+
+def test_sample_that_a_local_subscriber_takes_is_not_lost():
+    net, source, publisher, _ = closing_subscriber()
+    subscribe(source)
+    source.write(publisher, b"taken")
+    net.run(5)
+    assert source.received[RID] == [b"taken"]
+    assert (source.node.publisher(publisher).discarded, lost(source)) == (0, 0)
+
+
+@pytest.mark.parametrize("is_shared", [True, False])
+def test_samples_written_by_uri_are_lost_only_without_another_subscriber(is_shared):
+    net = SimNet()
+    source, closing = start(net, "source"), start(net, "closing")
+    Participant(closing.node).declare_subscriber("/oven", lambda _: 0, net.now)
+    net.pump(closing)
+    if is_shared:
+        Participant(source.node).declare_subscriber("/oven", lambda _: None, net.now)
+    net.run(10)
+    closing.node.reception.is_closing = True
+    source.node.write_uri("/oven", [b"on", b"off"], net.now)
+    net.pump(source)
+    net.run(5)
+    assert lost(source) == (0 if is_shared else 2)
+
+
+def test_sample_is_unmatched_if_the_subscriber_that_is_not_closing_discards_it_too():
+    net, source, publisher, _ = closing_subscriber()
+    other = start(net, "other")
+    subscription = subscribe(other)
+    net.run(10)
+    other.node.unsubscribe(subscription, net.now)
+    source.write(publisher, b"late")
+    net.run(5)
+    assert (source.node.publisher(publisher).discarded, lost(source)) == (1, 0)
+
+
+def test_sender_ignores_the_loss_flag_unless_it_was_negotiated():
+    net, source, publisher, closing = closing_subscriber(EARLIER)
+    (peer,) = closing.node.sessions.peers
+    peer.extras = peer.extras._replace(offered=peer.extras.offered | Extra.LOSSES)
+    source.write(publisher, b"refused")
+    net.run(5)
+    assert (source.node.publisher(publisher).discarded, lost(source)) == (1, 0)
 
 
 def test_receipt_waits_for_the_samples_in_flight_to_a_closing_node():
