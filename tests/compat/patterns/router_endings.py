@@ -15,7 +15,7 @@ from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 
 RESENDING_PROGRAM = """
 import asyncio, sys
-from forebay.client.router import Dropped, Process
+from forebay.client.router import Dropped, Process, ProcessSettings
 
 def resend(thread, event):
     if isinstance(event, Dropped):
@@ -26,7 +26,7 @@ async def bounce(thread, message):
     thread.send(message.sender, "ball")
 
 async def main():
-    async with Process.connect(sys.argv[1], "game") as process:
+    async with Process.connect(sys.argv[1], "game", settings=ProcessSettings(shutdown_timeout=1)) as process:
         ping = await process.thread("ping", bounce, on_event=resend)
         await process.thread("pong", bounce, on_event=resend)
         for _ in range(10):

@@ -5,8 +5,9 @@ from collections import Counter
 
 import pytest
 
-from forebay.client.router import DroppedError, Flag, OutcomeUnknownError
+from forebay.client.router import DroppedError, Flag, NoReplyError, OutcomeUnknownError
 from forebay.pb.router.v1 import router_pb2 as pb
+from support.router.threads import Inbox
 from support.router.virtual import now, scenario, settle
 
 WORK_SECONDS = 8
@@ -142,6 +143,7 @@ async def test_only_member_gets_a_returned_request_as_soon_as_it_has_capacity(do
     other = Shop(await domain.thread("other"), "pool")
     export = shop.send("export")
     await start_stopping(domain)
+    await shop.ask("lookup", seconds=1)  # Only the first request waits for the end of the stream.
 
     await asyncio.gather(shop.ask("lookup", seconds=0.7), other.ask("lookup", seconds=0.7))
 
@@ -195,11 +197,11 @@ async def test_subscriber_gets_more_at_once_as_it_acknowledges(domain):
     _, shop = await begin(domain, "catalog", {"lookup": 0.5, "export": 7})
     export = shop.send("export")
     await start_stopping(domain)
-    began = now()
+    first_delivery = now() + 5 / 2
 
-    await asyncio.gather(*(shop.ask("lookup") for _ in range(7)))
+    await asyncio.gather(*(shop.ask("lookup", seconds=5) for _ in range(7)))
 
-    assert now() - began == pytest.approx(3 * 0.5, abs=0.1)
+    assert now() - first_delivery == pytest.approx(3 * 0.5, abs=0.1)
     await export
 
 
@@ -461,3 +463,89 @@ async def test_queued_broadcasts_are_counted_if_the_subscriber_drains(domain):
     await asyncio.gather(worker.running, export)
 
     assert domain.routers[0].node.switch.dropped == {"skal-drop-disconnected": 3}
+
+
+@either_address
+@scenario(routers=2)
+async def test_request_does_not_prolong_a_stream_that_ends_soon(domain, recipient):
+    worker, shop = await begin(domain, recipient, {"export": 1, "lookup": 3}, prefetch=8)
+    export = shop.send("export")
+    stopping = await start_stopping(domain)
+
+    await asyncio.gather(export, shop.ask("lookup"))
+
+    assert await stopping < 1.5
+    assert worker.names == ["export", "lookup"]
+
+
+@scenario(routers=2)
+async def test_requests_are_not_offered_again_and_again_while_the_first_waits(domain):
+    _, shop = await begin(domain, "pool", QUICK | {"export": 7}, prefetch=8)
+    other = Shop(await domain.thread("other"), "pool")
+    export = shop.send("export")
+    await start_stopping(domain)
+    routed = domain.routers[0].node.switch.messages
+
+    lookups = [shop.ask("lookup"), other.ask("lookup")]
+    await asyncio.sleep(2)
+
+    assert domain.routers[0].node.switch.messages - routed == 2
+    await asyncio.gather(export, *lookups)
+
+
+@either_address
+@scenario(routers=2)
+async def test_waiting_request_survives_the_cancellation_of_the_stream(domain, recipient):
+    worker, shop = await begin(domain, recipient, QUICK, prefetch=8)
+    export = shop.send("export")
+    await start_stopping(domain)
+    lookup = shop.ask("lookup")
+    await settle()
+
+    worker.call.cancel()
+
+    await lookup
+    assert worker.names == ["export", "lookup"]
+    assert isinstance(export.exception(), OutcomeUnknownError)
+
+
+@scenario(routers=2)
+async def test_request_that_cannot_go_to_the_next_subscription_is_delivered_at_once(domain):
+    worker = await domain.worker(QUICK | {"export": 7})
+    shop = Shop(await domain.thread("shop"), worker.responses[0].address)
+    export = shop.send("export")
+    await start_stopping(domain)
+
+    await asyncio.wait_for(shop.ask("lookup"), 0.1)
+
+    await export
+
+
+@scenario(routers=2)
+async def test_member_answers_the_requests_that_the_filter_of_a_staying_member_excludes(domain):
+    worker, shop = await begin(domain, "pool", QUICK | {"export": 7}, prefetch=8)
+    (await domain.thread("auditor", Inbox())).join("pool", "audit")
+    export = shop.send("export")
+    await start_stopping(domain)
+
+    await asyncio.gather(export, repeat(shop.ask, "lookup", 10, 0.25))
+
+    assert times_handled(worker, "lookup") == {1}
+
+
+@either_address
+@scenario(routers=2)
+async def test_request_waits_behind_an_earlier_message_unless_it_has_another_sender(domain, recipient):
+    _, shop = await begin(domain, recipient, QUICK | {"export": 7}, prefetch=8)
+    other = Shop(await domain.thread("other"), recipient)
+    export = shop.send("export")
+    await start_stopping(domain)
+    waiting = shop.send("lookup")
+    await settle()
+
+    behind = shop.ask("lookup", seconds=2)
+    await other.ask("lookup", seconds=2)
+
+    with pytest.raises(NoReplyError):
+        await behind
+    await asyncio.gather(export, waiting)

@@ -105,6 +105,10 @@ class GroupFilters:
         """Return whether a thread has joined a group."""
         return thread in self._filters.get(group, ())
 
+    def threads(self, group: str) -> Iterable[str]:
+        """Return the members of a group."""
+        return self._filters.get(group, ())
+
     def matching_threads(self, group: str, name: str) -> list[str]:
         """Return the members of a group that accept a message name."""
         threads = self._filters.get(group, {})

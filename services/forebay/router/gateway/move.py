@@ -2,9 +2,12 @@
 
 The stream lasts until its deliveries are acknowledged, or until the router's time is up. While a delivery from before
 the stop keeps it open, the subscriber also gets what could not wait: broadcasts, and requests that would expire before
-it could return. It gets a load-balanced request only if it has capacity, and all other members are stopping too.
+it could return. It gets a load-balanced request only if it has capacity, and no member that stays can take it.
 
-It gets only one at first, and more as it acknowledges them, because they may be waiting behind the earlier delivery.
+The first request waits for half of its remaining time, because its delivery could prolong a stream that is about to
+end. The subscriber then gets one message, and more as it acknowledges them, because they may be waiting behind the
+earlier delivery.
+
 Of the other messages:
 
 - Load-balanced ones return to their senders, which choose another member or wait for one.
@@ -22,7 +25,7 @@ from forebay.protocols.router.address import split
 from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 from forebay.protocols.router.endpoint.thread import Thread
 from forebay.protocols.router.endpoint.thread_state import DRAINING, LEAVING, MOVING
-from forebay.protocols.router.flags import MULTICAST, SENT_ONCE
+from forebay.protocols.router.flags import MULTICAST, RETRANSMITTED, SENT_ONCE
 from forebay.protocols.router.message import Message
 from forebay.protocols.router.receipts import receipt_for
 from forebay.protocols.router.skal import DROP_DISCONNECTED
@@ -76,6 +79,9 @@ class Move:
         """By sender and incarnation: the number from which messages are left for the next subscription."""
         self._returned: set[tuple[str, str]] = set()
         """The senders and names of the jobs that wait for the next subscription."""
+        self._unserved: set[tuple[str, str]] = set()
+        """The senders and names of the jobs that the filters of the staying members exclude."""
+        self._hold_ends = math.inf
         thread.settlements.member.defers = self._defers
         thread.advance(MOVING)
         thread.return_jobs()
@@ -109,6 +115,14 @@ class Move:
             return self._skips_job(message)
         return self._skips_direct(message)
 
+    def holds(self, message: Message) -> bool:
+        """Return whether a message that is not skipped has to wait, in case the stream ends in time for it."""
+        if not (self._cannot_wait(message) and self._can_leave(message)):
+            return False
+        now = self._clock.monotonic()
+        self._hold_ends = min(self._hold_ends, (now + message.head.deadline) / 2)
+        return now < self._hold_ends
+
     def gaps(self) -> list[pb.Receipt]:
         """Return receipts that ask for the messages that were left. Their senders would wait for many seconds."""
         parcels = (
@@ -129,21 +143,25 @@ class Move:
             return False
         if not self._cannot_wait(message):
             self._returned.add((message.sender, message.name))
-        elif not self._stop.has_staying_member(settlements.group_of(message)):
+        elif not self._has_other_member(settlements.group_of(message), message.sender, message.name):
             return False
         self._thread.return_job(message)
         return True
 
     def _defers(self, probe: pb.Parcel) -> bool:
         """Return whether the jobs that would follow the answer to a probe would only be returned."""
-        if (probe.sender, probe.probe_name) in self._returned or self._is_subscriber_full():
-            return True
         group, _ = split(probe.recipient)
-        return self._stop.has_staying_member(group)
+        jobs = probe.sender, probe.probe_name
+        if probe.flags & RETRANSMITTED and self._stop.has_staying_member(group):
+            self._unserved.add(jobs)  # Only the members know their filters, and none has answered.
+        return jobs in self._returned or self._is_subscriber_full() or self._has_other_member(group, *jobs)
+
+    def _has_other_member(self, group: str, sender: str, name: str) -> bool:
+        return (sender, name) not in self._unserved and self._stop.has_staying_member(group)
 
     def _skips_direct(self, message: Message) -> bool:
         head, settlements = message.head, self._thread.settlements
-        if not self._is_named or head.flags & SENT_ONCE or head.sender in self._stop.senders:
+        if not self._is_retransmitted_later(message):
             return False
         stream = head.sender, head.incarnation
         if message.sequence < self._left_from.get(stream, math.inf):
@@ -152,6 +170,16 @@ class Move:
             self._left_from[stream] = message.sequence
         settlements.leave_with_sender(message)
         return True
+
+    def _is_retransmitted_later(self, direct: Message) -> bool:
+        return self._is_named and not direct.head.flags & SENT_ONCE and direct.sender not in self._stop.senders
+
+    def _can_leave(self, message: Message) -> bool:
+        """Return whether a message could still go to the next subscription."""
+        settlements = self._thread.settlements
+        if settlements.group_of(message):
+            return settlements.is_returnable(message)
+        return self._is_retransmitted_later(message) and settlements.begins_parcel(message)
 
     def _cannot_wait(self, message: Message) -> bool:
         """Return whether a request would expire before the subscriber has returned, and can still be delivered."""

@@ -70,12 +70,14 @@ class Subscriber:
         self._is_named = bool(start.name)
         self._announces_stop = start.announce_stop
         self._stop: Stop | None = None
+        self._held: list[Message] = []
+        """The request that waits for the end of the stream, if any."""
         self.move: Move | None = None
         """Set if the stream ends because the router stops, so that the caller will subscribe again."""
 
     async def handle(self, thread: Thread, message: Message) -> None:
         """Queue a delivery, and hold back the next message until the caller has capacity for it."""
-        if self.move and self.move.skips(message):
+        if self.move and not await self._passes(thread, self.move, message):
             return
         content = content_of(message).SerializeToString()
         size = len(content)
@@ -91,6 +93,23 @@ class Subscriber:
         while self._full() and thread.state < STOPPED:
             self._capacity.clear()
             await self._capacity.wait()
+
+    async def _passes(self, thread: Thread, move: Move, message: Message) -> bool:
+        """Return whether a moving subscriber gets a message, which may have to wait for that decision."""
+        try:
+            while not move.skips(message):
+                if not move.holds(message):
+                    return True
+                self._held = [message]
+                self._capacity.clear()
+                await self._capacity.wait()  # `run` sets it at each poll.
+                if not self._held:
+                    break  # `close` has disposed of it.
+            return False
+        finally:
+            if self._held:
+                self._held = []
+                thread.settlements.member.answer_deferred()
 
     def _unwritten_ids(self) -> range:
         end = self._deliveries.last_id + 1
@@ -176,7 +195,7 @@ class Subscriber:
             self._outgoing,
             self._clock,
             is_named=self._is_named,
-            is_subscriber_full=self._full,
+            is_subscriber_full=lambda: bool(self._held) or self._full(),
         )
         if self._announces_stop:
             await write(pb.SubscribeResponse(stopping=True))
@@ -197,7 +216,8 @@ class Subscriber:
                 thread.settlements.settle(unacknowledged[0], _ENDED)
         if not self.move:
             return  # The thread's end reports the rest.
-        for message in thread.queue.clear():
+        held, self._held = self._held, []
+        for message in [*held, *thread.queue.clear()]:
             if not self.move.skips(message):
                 thread.settlements.settle(message, _ENDED)
         for message in list(thread.settlements.open):

@@ -26,7 +26,7 @@ from forebay.protocols.router.confirmations import Settle
 from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 from forebay.protocols.router.endpoint.settings import DEFAULT_PREFETCH, ProcessSettings
 from forebay.protocols.router.events import Failure
-from forebay.protocols.router.flags import CONFIRM, MAY_DECLINE, MULTICAST, NOTIFY_DROP, SENT_ONCE
+from forebay.protocols.router.flags import CONFIRM, MAY_DECLINE, MULTICAST, NOTIFY_DROP, RETRANSMITTED, SENT_ONCE
 from forebay.protocols.router.message import Fields, check_header, check_size
 from forebay.protocols.router.outbox import Outbox
 from forebay.protocols.router.receipts import failure_of
@@ -130,6 +130,8 @@ class Balancer:
         self.on_progress: Callable[[], None] = lambda: None
         self.on_request_handled: Callable[[int, Outbox, int], None] = lambda *_: None
         """Called with a request's correlation number, outbox and sequence number. The member may reply later."""
+        self.is_last_resort: Callable[[str], bool] | None = None
+        """Tells whether the member with an address gets messages only if no other is active."""
         self._probe = probe
         self._name = probe.probe_name
         self._pool = pool
@@ -165,6 +167,10 @@ class Balancer:
         """Return whether an incarnation is that of this balancer's probes, or of its messages to a member."""
         outboxes = (member.outbox for member in self._members.values())
         return incarnation == self.incarnation or any(outbox.incarnation == incarnation for outbox in outboxes)
+
+    def has_member_except(self, is_excepted: "Callable[[str], bool]") -> bool:
+        """Return whether there is an active member whose address is not excepted."""
+        return any(member.active and not is_excepted(address) for address, member in self._members.items())
 
     def put(
         self,
@@ -306,6 +312,8 @@ class Balancer:
     def _send_probe(self) -> None:
         probe = pb.Parcel(first=self.next, flags=MULTICAST | NOTIFY_DROP)
         probe.MergeFrom(self._probe)
+        if self._probing and not self._has_members():
+            probe.flags |= RETRANSMITTED  # Nobody has answered, so a member that is stopping should.
         self._outgoing.probe(probe)
         if not (self._reached or self._has_members()):
             # Silence can mean that no filter matches, or that the probe waits at a slow link. This one follows it to a
@@ -318,6 +326,8 @@ class Balancer:
 
     def _least_busy(self) -> _Member | None:
         free = [member for member in self._members.values() if self._has_capacity(member)]
+        if self.is_last_resort and (self._gathering or self.has_member_except(self.is_last_resort)):
+            free = [member for member in free if not self.is_last_resort(member.outbox.recipient)]
         if not free:
             return None
         member = min(free, key=_Member.rank) if len(free) > 1 else free[0]

@@ -244,18 +244,33 @@ class InboundDispatcher:
                 shares[name].append(message)
         for name in parcel.except_threads:
             shares.pop(name, None)
+        sender = process.local(parcel.sender)
+        if sender and messages:
+            sender.note_echo(messages[-1])
         nbytes = len(parcel.messages)
         urgent = parcel.flags & URGENT != 0
-        for name, share in shares.items():
+        for name, matching in shares.items():
             thread = process.threads[name]
             if held_for and name != held_for:
                 continue
-            if thread.state is not RUNNING and not thread.accepts(Arrival.BROADCAST):
+            share = matching if thread.state is RUNNING else self._late_share(matching, thread, sender)
+            if not share:
                 continue
             if refused := thread.queue.offer(share, nbytes, urgent=urgent, router_holds=self.broadcasts.router_holds):
                 self._overflow(thread, parcel.recipient, refused)
             self.broadcasts.received(thread)
             thread.gate.wake()
+
+    def _late_share(self, messages: list[Message], member: Thread, local_sender: Thread | None) -> list[Message]:
+        """Return the multicasts that a member accepts although it is no longer running."""
+        if member.accepts(Arrival.BROADCAST):
+            return messages
+        if local_sender is None:
+            return []
+        share = [each for each in messages if member.admit_local(each, local_sender.upstream_of_multicast(each))]
+        if refused := len(messages) - len(share):
+            self._process.outgoing.count(DROP_SHUTDOWN, refused)
+        return share
 
     def _answer_as_member(self, probe: pb.Parcel, thread: Thread) -> None:
         member = thread.settlements.member

@@ -277,10 +277,12 @@ class BaseProcess:
         name, domain = split(address)
         return self.threads.get(name) if domain == self.domain else None
 
-    def local_members(self, group: str, name: str) -> list[Thread]:
-        """Return the threads of this process that get a group's messages of one name. Internal."""
+    def local_members(self, group: str, name: str | None = None) -> list[Thread]:
+        """Return a group's members in this process, or only those that get messages of one name. Internal."""
         group, domain = split(qualified(group, self.domain))
-        members = self.filters.matching_threads(group, name) if domain == self.domain else []
+        if domain != self.domain:
+            return []
+        members = self.filters.threads(group) if name is None else self.filters.matching_threads(group, name)
         return [self.threads[member] for member in members]
 
     def join(self, thread: str, group: str, pattern: str) -> None:

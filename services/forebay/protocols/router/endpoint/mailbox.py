@@ -27,8 +27,8 @@ from forebay.protocols.router.endpoint.thread_state import (
     ThreadState,
     arrival_of,
 )
-from forebay.protocols.router.endpoint.turn import CURRENT_TURN, Turn, current_turn
-from forebay.protocols.router.endpoint.upstream import CURRENT_UPSTREAM, NO_UPSTREAM, Upstream
+from forebay.protocols.router.endpoint.turn import CURRENT_TURN, Turn, current_turn, works_on_message
+from forebay.protocols.router.endpoint.upstream import CURRENT_UPSTREAM, NO_UPSTREAM, REMINDER, Upstream
 from forebay.protocols.router.events import Crashed, Event, Failure, Undelivered, undelivered
 from forebay.protocols.router.flags import (
     CONFIRM,
@@ -110,7 +110,7 @@ class Mailbox:
         self.settlements = Settlements(process.outgoing, member, manual=manual_ack)
         """Messages whose senders wait until they are handled."""
         self.state = RUNNING
-        """Change it only with `advance`. Internal."""
+        """Only `advance` and the setter of `draining` change it. Internal."""
         self.has_listener = False
         """Whether queued events will reach an `on_event`. Internal."""
         self.has_handler = False
@@ -209,10 +209,16 @@ class Mailbox:
         if not self.has_handler:
             return message in settlements.open
         if self._is_local(message):
-            return False  # Its sender may have confirmed the message that led to it.
+            # Its sender may have confirmed the message that led to it, so somebody has to handle it.
+            sender = self._process.local(message.sender)
+            return sender is not None and settlements.is_returnable(message) and sender.has_remote_member_for(message)
         if settlements.group_of(message):
             return settlements.is_returnable(message)
         return settlements.manual
+
+    def has_remote_member_for(self, job: Message) -> bool:
+        """Return whether another process can take a job that the thread has sent. Internal."""
+        raise NotImplementedError
 
     def _is_local(self, message: Message) -> bool:
         return self.settlements.is_pushed(message) or self._process.local(message.sender) is not None
@@ -239,12 +245,19 @@ class Mailbox:
 
     def check_local_send(self) -> None:
         """Raise `ThreadEndedError` if a message to the thread's own process would be new intake. Internal."""
-        if self.state is FINISHING and not self.has_handler and current_turn() is None:
+        if self.state is FINISHING and not self.has_handler and not works_on_message():
             raise ThreadEndedError(f"thread {self.name} is ending, and only handlers can send to its process with it")
 
     def _accepts_local(self, message: Message, sender: "Mailbox") -> bool:
         sender.check_local_send()
         upstream = CURRENT_UPSTREAM.get() | {sender}
+        if sender is self and self.settlements.manual and current_turn() is None and REMINDER not in upstream:
+            # The acknowledgements that the process waits for may depend on it, as with a timer that flushes a batch.
+            upstream = (upstream - {self}) | {REMINDER}
+        return self.admit_local(message, upstream)
+
+    def admit_local(self, message: Message, upstream: Upstream) -> bool:
+        """Return whether the thread accepts a local message, and record its upstream if so. Internal."""
         is_accepted = self.accepts(Arrival.LOCAL, upstream)
         if is_accepted:
             self.note_upstream([message], upstream)
@@ -274,12 +287,12 @@ class Mailbox:
 
     # Messages.
 
-    def push(self, message: Message, sender: "Mailbox") -> None:
+    def push(self, message: Message, sender: "Mailbox", is_accepted: bool = False) -> None:
         """Accept a message from a thread of the same process. Internal."""
         flags = message.head.flags
         if flags & REPLY:
             self._requests.complete(message)
-        elif self.state is not RUNNING and not self._accepts_local(message, sender):
+        elif self.state is not RUNNING and not (is_accepted or self._accepts_local(message, sender)):
             sender.dropped(undelivered(_ENDING, message.marker, self.address), flags)
         else:
             full = self.queue.put(message, urgent=flags & URGENT != 0)
@@ -297,7 +310,7 @@ class Mailbox:
         if self.state is not RUNNING and not self._accepts_local(message, sender):
             settle(_ENDING)
             return
-        self.push(message, sender)
+        self.push(message, sender, is_accepted=True)
         if message.head.flags & CONFIRM or self.settlements.manual:
             self.settlements.open[message] = settle
         else:
@@ -344,7 +357,7 @@ class Mailbox:
 
     def begin_turn(self) -> None:
         """Note that the calling task is about to run handlers. Internal."""
-        self.turn = Turn(self._process.clock.monotonic())
+        self.turn = Turn(self._process.clock.monotonic(), self.settlements.open)
         CURRENT_TURN.set(self.turn)
 
     def end_turn(self) -> None:

@@ -18,7 +18,7 @@ from forebay.protocols.router.errors import BadNameError
 from forebay.protocols.router.flags import (
     NOTIFY_DROP,
 )
-from forebay.protocols.router.message import Header
+from forebay.protocols.router.message import Header, Message
 from forebay.protocols.router.outbox import Outbox
 from forebay.protocols.router.skal import (
     DEFAULT_TTL,
@@ -26,6 +26,8 @@ from forebay.protocols.router.skal import (
 
 MAX_INCARNATIONS = 2**24
 """Incarnation numbers reserved for one thread's recipients."""
+ECHO_SECONDS = 2.0
+"""Time after which a multicast that has not come back to the members in its own process counts as lost."""
 
 
 class SenderHost(MailboxHost, Protocol):
@@ -35,8 +37,8 @@ class SenderHost(MailboxHost, Protocol):
     epoch: int
     outboxes: OutboxRegistry
 
-    def local_members(self, group: str, name: str) -> Sequence[Mailbox]:
-        """Return the threads of this process that get a group's messages of one name."""
+    def local_members(self, group: str, name: str | None = None) -> Sequence[Mailbox]:
+        """Return a group's members in this process, or only those that get messages of one name."""
 
 
 class Recipient:
@@ -66,6 +68,19 @@ class Recipient:
         return [self.address]
 
 
+class _Group(Recipient):
+    """A thread's send state for the multicasts to one group."""
+
+    __slots__ = ("echoed", "upstreams")
+
+    def __init__(self, sender: str, address: str) -> None:
+        super().__init__(sender, address, 0)
+        self.echoed = 0
+        """Sequence number of the last message that has come back from the router."""
+        self.upstreams: dict[int, Upstream] = {}
+        """By sequence number, for the messages that were sent while finishing."""
+
+
 class RecipientTable:
     """The recipients of one thread, by the addresses that it has used."""
 
@@ -75,7 +90,7 @@ class RecipientTable:
         """An entry is current if its `epoch` equals that of the process."""
         self._thread = thread
         self._process = process
-        self._groups: dict[str, Recipient] = {}
+        self._groups: dict[str, _Group] = {}
         self._balancers: dict[tuple[str, str, Upstream], Balancer] = {}
         """By group, message name, and the upstream before this thread, which decides who may take the messages."""
         self._incarnations = 0
@@ -107,8 +122,37 @@ class RecipientTable:
         group = self._groups.get(address)
         if group is None:
             full = qualified(check_address(address), self._process.domain)
-            group = self._groups[address] = Recipient(self._thread.address, full, 0)
+            group = self._groups[address] = _Group(self._thread.address, full)
+        if self._thread.state is FINISHING and self._process.local_members(address):
+            self._thread.check_local_send()
+            group.upstreams[self.outbox(group).next] = CURRENT_UPSTREAM.get()
         return group
+
+    def note_echo(self, incarnation: int, sequence: int) -> None:
+        """Record that the multicasts up to a sequence number have come back from the router."""
+        if group := self._group_with(incarnation):
+            group.echoed = max(group.echoed, sequence)
+
+    def upstream_of_multicast(self, message: Message) -> Upstream:
+        """Return the upstream of a multicast that the thread has sent."""
+        group = self._group_with(message.head.incarnation)
+        upstream = group.upstreams.get(message.sequence, NO_UPSTREAM) if group else NO_UPSTREAM
+        return upstream | {self._thread}
+
+    def _group_with(self, incarnation: int) -> _Group | None:
+        found = (each for each in self._groups.values() if each.outbox and each.outbox.incarnation == incarnation)
+        return next(found, None)
+
+    def has_local_multicasts(self) -> bool:
+        """Return whether multicasts are on their way to another thread of this process."""
+        upstream: Upstream = frozenset({self._thread})
+        for group in self._groups.values():
+            is_recent = self._process.now - group.used < ECHO_SECONDS
+            if is_recent and group.outbox and group.echoed < group.outbox.next - 1:
+                members = self._process.local_members(group.address)
+                if any(member.accepts(Arrival.LOCAL, upstream) for member in members):
+                    return True
+        return False
 
     def balancer(self, address: str, name: str) -> Balancer:
         """Return the balancer for messages of one name to a group."""
@@ -131,9 +175,24 @@ class RecipientTable:
             balancer = Balancer(probe, self, process.outgoing, process.settings, process.now)
             balancer.on_progress = partial(thread.gate.received, balancer)
             balancer.on_request_handled = self._requests.expect
+            if thread.ending:
+                balancer.is_last_resort = self._is_local
             self._balancers[address, name, upstream] = balancer
             process.outboxes.balancers[balancer.incarnation] = balancer, thread
         return balancer
+
+    def prefer_other_processes(self) -> None:
+        """Give this process's own members only the jobs that nobody else can take, because it is ending."""
+        for balancer in self._balancers.values():
+            balancer.is_last_resort = self._is_local
+
+    def has_remote_member_for(self, job: Message) -> bool:
+        """Return whether another process has an active member for a job that the thread has sent."""
+        balancers = (each for each in self._balancers.values() if each.uses(job.head.incarnation))
+        return any(balancer.has_member_except(self._is_local) for balancer in balancers)
+
+    def _is_local(self, address: str) -> bool:
+        return self._process.local(address) is not None
 
     def upstream_of(self, parcel: pb.Parcel) -> Upstream:
         """Return the upstream of a load-balanced parcel or a probe that the thread has sent."""

@@ -10,6 +10,7 @@ from forebay.protocols.router.endpoint.errors import SendBufferFullError
 from forebay.protocols.router.endpoint.flow_gate import SendWindow
 from forebay.protocols.router.endpoint.outcome_reporter import OutcomeReporter
 from forebay.protocols.router.endpoint.recipients import Recipient, RecipientTable, SenderHost
+from forebay.protocols.router.endpoint.thread_state import STOPPED
 from forebay.protocols.router.endpoint.upstream import Upstream
 from forebay.protocols.router.events import Failure, undelivered
 from forebay.protocols.router.flags import (
@@ -185,9 +186,26 @@ class Sender(OutcomeReporter):
         """Return the upstream of a load-balanced parcel or a probe that the thread has sent. Internal."""
         return self._recipients.upstream_of(parcel)
 
+    def upstream_of_multicast(self, message: Message) -> Upstream:
+        """Return the upstream of a multicast that the thread has sent. Internal."""
+        return self._recipients.upstream_of_multicast(message)
+
+    def note_echo(self, last: Message) -> None:
+        """Record that the thread's multicasts up to this one have come back to its process. Internal."""
+        self._recipients.note_echo(last.head.incarnation, last.sequence)
+
+    def has_remote_member_for(self, job: Message) -> bool:
+        """Return whether another process can take a job that the thread has sent. Internal."""
+        return self.state < STOPPED and self._recipients.has_remote_member_for(job)
+
+    def finish(self) -> int:
+        """Also leave new load-balanced messages to other processes, if they have members. Internal."""
+        self._recipients.prefer_other_processes()
+        return super().finish()
+
     def has_work(self) -> bool:
-        """Also count the load-balanced messages for this process, because they pass a router. Internal."""
-        return super().has_work() or self._recipients.has_local_jobs()
+        """Also count the jobs and multicasts for this process, because they pass a router. Internal."""
+        return super().has_work() or self._recipients.has_local_jobs() or self._recipients.has_local_multicasts()
 
     def is_flushed(self) -> bool:
         """Return whether every message that the thread has sent has a receipt. Internal."""

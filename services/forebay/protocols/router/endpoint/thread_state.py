@@ -4,10 +4,12 @@
 |-----------|-------------------------------------|----------------------------------|------------------|-------------|
 | RUNNING   | registration                        | everything                       | runs             | delivered   |
 | MOVING    | the stop of a subscriber's router   | everything                       | runs             | delivered   |
-| DRAINING  | a subscriber's request to drain, or | all but jobs and direct messages | runs             | delivered   |
+| DRAINING  | a subscriber's request to drain,    | all but jobs and direct messages | runs             | delivered   |
+|           | `draining = True`, or               |                                  |                  |             |
 |           | the end of MOVING without a name    |                                  |                  |             |
 | LEAVING   | the end of MOVING with a name       | all but jobs                     | runs             | delivered   |
-| FINISHING | the end of the process's block      | replies, copies, local messages  | runs             | delivered   |
+| FINISHING | the end of the process's block, or  | replies, copies, local messages  | runs             | delivered   |
+|           | `ending = True`                     |                                  |                  |             |
 | STOPPED   | `stop`, idleness of all, a timeout  | replies                          | ends its message | kept        |
 | ENDED     | the end of the handler              | replies, which it discards       | none             | last report |
 
@@ -18,9 +20,10 @@ It can send until it has ENDED, at which point its queued messages are reported 
   to drain ends MOVING. With a name, it is then LEAVING, and still accepts direct messages, because a refusal would drop
   them. They wait for its next subscription.
 - All threads of a process are FINISHING at once, and then stop together, so that none works for another that has gone.
-  Each first returns the queued messages that other processes still hold. A job from its own process counts as a local
-  message. It refuses a local message that closes a cycle; see `upstream`. Without a handler, it accepts only replies,
-  and sends local messages only during the turn of a handler.
+  Each first returns the queued messages that other processes still hold. A job or a multicast from its own process
+  counts as a local message, but a job goes to a member in another process if there is one. It refuses a local message
+  that closes a cycle; see `upstream`. Without a handler, it accepts only replies, and sends local messages only for a
+  handler, or for a handler's task while that thread has messages to acknowledge.
 """
 
 from enum import Enum, IntEnum, auto
@@ -54,7 +57,7 @@ class Arrival(Enum):
     """A new load-balanced message."""
     BROADCAST = auto()
     LOCAL = auto()
-    """A message from a thread of the same process. While that is finishing, this includes its jobs."""
+    """A message from a thread of the same process. While that is finishing, this includes its jobs and multicasts."""
     COPY = auto()
     """A retransmission. Its refusal would leave the sender with an unknown outcome."""
     REPLY = auto()

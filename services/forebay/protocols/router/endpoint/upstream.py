@@ -8,6 +8,8 @@ from typing import TypeAlias
 
 Upstream: TypeAlias = frozenset[object]
 NO_UPSTREAM: Upstream = frozenset()
+REMINDER = object()
+"""In the upstream once a thread has accepted a message to itself from a timer or a task. It takes no second."""
 
 CURRENT_UPSTREAM: ContextVar[Upstream] = ContextVar("forebay_router_upstream", default=NO_UPSTREAM)
 """The upstream of what a finishing handler sends. The tasks and callbacks that it starts inherit the value."""

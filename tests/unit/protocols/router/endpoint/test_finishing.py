@@ -489,3 +489,137 @@ async def test_crash_notice_that_arrives_during_on_event_is_delivered_while_fini
         shop.send("busy", "order")
 
     assert events == [(Dropped, False), (Crashed, False)]
+
+
+@pytest.mark.parametrize("is_queued", [False, True], ids=["new jobs", "queued jobs"])
+@scenario()
+async def test_jobs_go_to_a_member_in_another_process_if_there_is_one(domain, is_queued):
+    async def work(thread, message):
+        if message.name == "pause":
+            await asyncio.sleep(1)
+        else:
+            local.append(message.body)
+
+    async def submit(thread, message):
+        await asyncio.sleep(0.2)
+        thread.send("pool", "job", message.body, balanced=True)
+
+    local, remote = [], Inbox()
+    (await domain.thread("remote", remote)).join("pool")
+    async with domain.connect("stage") as stage:
+        (await stage.thread("local", work)).join("pool")
+        thread = await stage.thread("submit", submit)
+        await settle()
+        if is_queued:
+            thread.send("local", "pause")
+        for body in BODIES:
+            thread.send("pool" if is_queued else "submit", "job", body, balanced=is_queued)
+        await settle()
+
+    assert (local, sorted(remote.bodies)) == ([], BODIES)
+
+
+@scenario()
+async def test_task_of_a_manual_ack_handler_can_use_a_send_only_thread(domain):
+    async def store(thread, message):
+        await asyncio.sleep(0.1)
+        output.send("index", "record", message.body)
+        thread.ack(message)
+
+    async def archive(thread, message):
+        tasks.append(asyncio.create_task(store(thread, message)))
+
+    tasks, index = [], Inbox()
+    async with domain.connect("stage") as stage:
+        await stage.thread("index", index)
+        await stage.thread("archive", archive, manual_ack=True)
+        output = await stage.thread("output")
+        for body in BODIES:
+            output.send("archive", "record", body)
+
+    await asyncio.gather(*tasks)
+    assert sorted(index.bodies) == BODIES
+
+
+@scenario()
+async def test_timer_can_flush_a_batch_with_a_message_to_its_own_thread(domain):
+    async def collect(thread, message):
+        if not batch:
+            asyncio.get_running_loop().call_later(0.5, thread.send, "archive", "flush")
+        batch.append(message)
+        while message.name == "flush" and batch:
+            thread.ack(batch.pop())
+
+    batch = []
+    async with domain.connect("stage") as stage:
+        await stage.thread("archive", collect, manual_ack=True)
+        source = await stage.thread("source")
+        for body in BODIES:
+            source.send("archive", "record", body)
+        left_at = now()
+
+    assert not batch
+    assert now() - left_at < 1
+
+
+@scenario()
+async def test_cycle_through_the_timers_of_a_manual_ack_thread_ends(domain):
+    def go_on(thread, message):
+        thread.send("crawl", "page")
+        thread.ack(message)
+
+    async def crawl(thread, message):
+        asyncio.get_running_loop().call_later(0.1, go_on, thread, message)
+
+    async with domain.connect("crawler") as process:
+        (await process.thread("crawl", crawl, manual_ack=True)).send("crawl", "page")
+        left_at = now()
+
+    assert now() - left_at < 1
+
+
+@pytest.mark.parametrize("seconds", [0, 0.12, 0.51], ids=["all queued", "some on their way", "last on its way"])
+@scenario()
+async def test_members_of_the_same_process_get_every_multicast(domain, seconds):
+    async def parse(thread, message):
+        await asyncio.sleep(0.05)
+        thread.multicast("records", "record", message.body)
+
+    archive = Inbox()
+    async with domain.connect("stage", latency=0.04) as stage:
+        (await stage.thread("archive", archive)).join("records")
+        thread = await stage.thread("parse", parse)
+        for body in BODIES:
+            thread.send("parse", "line", body)
+        await asyncio.sleep(seconds)
+        left_at = now()
+
+    assert archive.bodies == BODIES
+    assert now() - left_at < 1.5
+
+
+@scenario()
+async def test_cycle_of_multicasts_ends(domain):
+    async def echo(thread, message):
+        thread.multicast("pong" if thread.name == "ping" else "ping", "ball")
+
+    async with domain.connect("game", latency=0.02) as process:
+        for name in "ping", "pong":
+            (thread := await process.thread(name, echo)).join(name)
+        thread.multicast("ping", "ball")
+        await settle()
+        left_at = now()
+
+    assert now() - left_at < 1
+
+
+@scenario()
+async def test_multicast_that_never_comes_back_delays_the_end_only_briefly(domain):
+    async with domain.connect("stage") as stage:
+        archive, parse = await stage.thread("archive", Inbox()), await stage.thread("parse")
+        parse.multicast("records", "record")
+        await settle()
+        archive.join("records")
+        left_at = now()
+
+    assert now() - left_at < 3
