@@ -62,7 +62,7 @@ class _Answer(NamedTuple):
 
     @property
     def is_consumed(self) -> bool:
-        """Whether the answer tells of a consumer, as only that of `GetSubscription` can."""
+        """Whether the answer shows a consumer, as only that of `GetSubscription` can."""
         return isinstance(self.response, pb.GetSubscriptionResponse) and self.response.subscription.consumed
 
     @property

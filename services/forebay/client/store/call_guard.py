@@ -130,7 +130,9 @@ class CallGuard:
             for task in self._tasks:
                 abandon(task)
             self._loop = loop
-            self._calls, self._watches, self._tasks = set(), {}, set()
+            self._calls = set()
+            self._watches = {}
+            self._tasks = set()
 
     def _open(self, guarded: _GuardedCall, method: Callable[..., Any], metadata: Metadata) -> Any:
         call = method(metadata=(*metadata, (WATCHES, "1")))
