@@ -442,3 +442,21 @@ async def test_last_report_to_a_plain_function_lets_other_tasks_run(domain):
         shop.send("nobody", "job")
 
     assert order == ["event", "other"] * 2
+
+
+@pytest.mark.slow  # The slow tier of CI has a Python on which this can fail.
+@scenario()
+async def test_process_ends_when_it_is_cancelled_together_with_its_own_tasks(domain):
+    async def work():
+        async with domain.connect("shop") as process:
+            opened.set_result(process)
+            await asyncio.Event().wait()
+
+    opened = asyncio.get_running_loop().create_future()
+    working = asyncio.create_task(work())
+    # As `asyncio.run` does when the program ends.
+    for task in [*(await opened)._tasks, working]:
+        task.cancel()
+
+    await asyncio.wait([working])
+    assert working.cancelled()

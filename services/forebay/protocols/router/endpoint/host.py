@@ -186,6 +186,8 @@ class BaseProcess:
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
+            # Since Python 3.12, `gather` does not yield for finished tasks, so their callbacks may not have run.
+            self._tasks.difference_update(tasks)
         self._log_unknown()
         self._unheard.flush()
         self._log_unfinished()
