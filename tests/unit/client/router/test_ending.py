@@ -446,17 +446,15 @@ async def test_last_report_to_a_plain_function_lets_other_tasks_run(domain):
 
 @pytest.mark.slow  # The slow tier of CI has a Python on which this can fail.
 @scenario()
-async def test_process_ends_when_it_is_cancelled_together_with_its_own_tasks(domain):
-    async def work():
+async def test_process_ends_directly_after_the_last_of_its_own_tasks(domain):
+    with suppress(asyncio.CancelledError):
         async with domain.connect("shop") as process:
-            opened.set_result(process)
-            await asyncio.Event().wait()
+            # As `asyncio.run` does when the program ends.
+            tasks = list(process._tasks)
+            for task in tasks:
+                task.cancel()
+            while not all(task.done() for task in tasks):  # noqa: ASYNC110 - a wait would run their callbacks first
+                await asyncio.sleep(0)
+            raise asyncio.CancelledError
 
-    opened = asyncio.get_running_loop().create_future()
-    working = asyncio.create_task(work())
-    # As `asyncio.run` does when the program ends.
-    for task in [*(await opened)._tasks, working]:
-        task.cancel()
-
-    await asyncio.wait([working])
-    assert working.cancelled()
+    assert not process.threads
