@@ -45,6 +45,11 @@ def test_job_on_its_last_attempt_finishes_with_its_pool_and_files_and_the_next_k
     assert run(unclosed_programs.job_needs_a_pool, **{"x-delivery-limit": 0}) == (["first"], 1, "")
 
 
+def test_job_that_arrives_during_the_pause_does_not_start_and_keeps_its_attempt(run):
+    result = run(unclosed_programs.job_arrives_during_the_pause, **{"x-delivery-limit": 0})
+    assert result == (["first", "second"], 1, "")
+
+
 @pytest.mark.parametrize(
     "program",
     [
@@ -78,8 +83,11 @@ def test_ctrl_c_ends_the_wait_for_a_job(run):
     assert run(unclosed_programs.ctrl_c_interrupts_the_wait)[:2] == ([], 2)
 
 
-def test_free_slot_takes_jobs_while_the_running_ones_finish(run):
-    assert run(unclosed_programs.free_slot_serves_a_pool_task) == (["first", "second", "third"], 0, "")
+@pytest.mark.parametrize(
+    "program", [unclosed_programs.free_slot_serves_a_pool_task, unclosed_programs.job_starts_during_the_wait]
+)
+def test_free_slot_takes_and_finishes_a_job_while_the_running_ones_finish(run, program):
+    assert run(program) == (["first", "second", "third"], 0, "")
 
 
 @pytest.mark.parametrize("run", [SCRIPT], indirect=True)

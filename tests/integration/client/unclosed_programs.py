@@ -177,6 +177,11 @@ def exit_hook_waits_for_a_further_job(exporter):
     atexit.register(exporter.started.acquire)
 
 
+def _wait_for_second_job(exporter, worker):
+    while not Path(exporter.directory, "second.done").exists() or worker._worker.running_jobs > 1:
+        time.sleep(0.01)
+
+
 def free_slot_serves_a_pool_task(exporter):
     def handle(job):
         if job.body == b"first":
@@ -191,9 +196,44 @@ def free_slot_serves_a_pool_task(exporter):
 
     has_answered = threading.Event()
     worker = exporter.start(handle, concurrency=2)
-    while not Path(exporter.directory, "second.done").exists() or worker._worker.running_jobs > 1:
-        time.sleep(0.01)
+    _wait_for_second_job(exporter, worker)
     ThreadPoolExecutor().submit(ask)
+
+
+def job_starts_during_the_wait(exporter):
+    def handle(job):
+        if job.body == b"first":
+            has_started.wait()
+            _wait_until_suspended(worker)
+            exporter.store.publish(exporter.queue, "third", exchange="")
+            is_late.wait()
+            worker._deadline = 0  # as if this job had used all of its time
+        elif job.body == b"third":
+            is_late.set()
+            while not worker._worker._is_suspended:
+                time.sleep(0.01)
+            time.sleep(CLEANUP_SECONDS)
+        exporter.export(job)
+
+    worker_module.PAUSE_SECONDS = 600
+    has_started, is_late = threading.Event(), threading.Event()
+    worker = exporter.start(handle, concurrency=2)
+    _wait_for_second_job(exporter, worker)
+    has_started.set()
+
+
+def job_arrives_during_the_pause(exporter):
+    def publish():
+        exporter.store.publish(exporter.queue, "third", exchange="")
+        while not exporter.store.queue(exporter.queue).status.unacked:
+            time.sleep(0.01)
+        time.sleep(CLEANUP_SECONDS)
+
+    worker_module.PAUSE_SECONDS = 600
+    exporter.start(exporter.export)
+    while (status := exporter.store.queue(exporter.queue).status).ready or status.unacked:
+        time.sleep(0.01)
+    atexit.register(publish)
 
 
 def hook_outlives_a_daemonic_helper(exporter):

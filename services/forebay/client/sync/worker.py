@@ -108,6 +108,8 @@ class SyncWorker:
         if not self._worker._is_suspended:
             self._deadline = monotonic() + self._time_for_jobs()
             await self._worker._outlast_jobs(self._time_left())
+            if self._worker._jobs - self._worker._outlasted:  # The free slots have started jobs meanwhile.
+                self._deadline = monotonic() + self._time_for_jobs()
             await self._worker._suspend(self._time_left())
             await hand_over(self._worker._consumer._settle_jobs(), REPORT_SECONDS)
             asyncio.get_running_loop().call_later(PAUSE_SECONDS, self._worker._resume)
