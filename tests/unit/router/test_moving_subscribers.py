@@ -467,6 +467,20 @@ async def test_queued_broadcasts_are_counted_if_the_subscriber_drains(domain):
 
 @either_address
 @scenario(routers=2)
+async def test_request_with_a_short_timeout_is_answered_behind_one_with_a_long_timeout(domain, recipient):
+    worker, shop = await begin(domain, recipient, QUICK | {"export": 7}, prefetch=8)
+    export = shop.send("export")
+    await start_stopping(domain)
+    patient = shop.ask("lookup", seconds=9)
+    await settle()
+
+    await asyncio.gather(shop.ask("lookup", seconds=2), patient, export)
+
+    assert worker.names == ["export", "lookup", "lookup"]
+
+
+@either_address
+@scenario(routers=2)
 async def test_request_does_not_prolong_a_stream_that_ends_soon(domain, recipient):
     worker, shop = await begin(domain, recipient, {"export": 1, "lookup": 3}, prefetch=8)
     export = shop.send("export")

@@ -17,7 +17,7 @@ Of the other messages:
 """
 
 import math
-from collections.abc import Callable, Container
+from collections.abc import Callable, Container, Iterable
 from typing import NamedTuple
 
 from forebay.pb.router.v1 import router_pb2 as pb
@@ -119,9 +119,19 @@ class Move:
         """Return whether a message that is not skipped has to wait, in case the stream ends in time for it."""
         if not (self._cannot_wait(message) and self._can_leave(message)):
             return False
-        now = self._clock.monotonic()
-        self._hold_ends = min(self._hold_ends, (now + message.head.deadline) / 2)
-        return now < self._hold_ends
+        self._limit_hold([message, *self._thread.queue.messages()])
+        return self._clock.monotonic() < self._hold_ends
+
+    def return_stuck_jobs(self) -> None:
+        """Return the queued jobs to their senders, where they wait for the end of the hold."""
+        if self._clock.monotonic() < self._hold_ends < math.inf:
+            self._limit_hold(self._thread.queue.messages())
+        self._thread.return_jobs()
+
+    def _limit_hold(self, waiting: Iterable[Message]) -> None:
+        """Let no request wait for more than half of its remaining time."""
+        deadline = min((each.head.deadline for each in waiting if each.head.deadline), default=math.inf)
+        self._hold_ends = min(self._hold_ends, (self._clock.monotonic() + deadline) / 2)
 
     def gaps(self) -> list[pb.Receipt]:
         """Return receipts that ask for the messages that were left. Their senders would wait for many seconds."""

@@ -162,7 +162,7 @@ class Subscriber:
                 elif thread.state is RUNNING:
                     await self._wakeup.wait()
                 elif self._is_busy(thread):
-                    await self._poll(thread)
+                    await self._poll()
                 elif self.move and not self.move.is_drained:
                     self._ended = True
                 else:
@@ -178,14 +178,14 @@ class Subscriber:
         finally:
             reading.cancel()
 
-    async def _poll(self, thread: Thread) -> None:
+    async def _poll(self) -> None:
         """Wait briefly for a change. Without one, the queued jobs of a moving subscriber are stuck, so return them."""
         try:
             async with asyncio.timeout(DRAIN_POLL_SECONDS):
                 await self._wakeup.wait()
         except TimeoutError:
             if self.move:
-                thread.return_jobs()
+                self.move.return_stuck_jobs()
 
     async def _start_moving(self, thread: Thread, stop: Stop, write: Write) -> None:
         self.move = Move(

@@ -91,6 +91,8 @@ class RecipientTable:
         self._thread = thread
         self._process = process
         self._groups: dict[str, _Group] = {}
+        self._group_outboxes: dict[int, _Group] = {}
+        """The same groups, by the incarnations of their outboxes."""
         self._balancers: dict[tuple[str, str, Upstream], Balancer] = {}
         """By group, message name, and the upstream before this thread, which decides who may take the messages."""
         self._incarnations = 0
@@ -123,6 +125,7 @@ class RecipientTable:
         if group is None:
             full = qualified(check_address(address), self._process.domain)
             group = self._groups[address] = _Group(self._thread.address, full)
+            self._group_outboxes[self.outbox(group).incarnation] = group
         if self._thread.state is FINISHING and self._process.local_members(address):
             self._thread.check_local_send()
             group.upstreams[self.outbox(group).next] = CURRENT_UPSTREAM.get()
@@ -130,18 +133,14 @@ class RecipientTable:
 
     def note_echo(self, incarnation: int, sequence: int) -> None:
         """Record that the multicasts up to a sequence number have come back from the router."""
-        if group := self._group_with(incarnation):
+        if group := self._group_outboxes.get(incarnation):
             group.echoed = max(group.echoed, sequence)
 
     def upstream_of_multicast(self, message: Message) -> Upstream:
         """Return the upstream of a multicast that the thread has sent."""
-        group = self._group_with(message.head.incarnation)
+        group = self._group_outboxes.get(message.head.incarnation)
         upstream = group.upstreams.get(message.sequence, NO_UPSTREAM) if group else NO_UPSTREAM
         return upstream | {self._thread}
-
-    def _group_with(self, incarnation: int) -> _Group | None:
-        found = (each for each in self._groups.values() if each.outbox and each.outbox.incarnation == incarnation)
-        return next(found, None)
 
     def has_local_multicasts(self) -> bool:
         """Return whether multicasts are on their way to another thread of this process."""
@@ -200,11 +199,10 @@ class RecipientTable:
         return next(found, NO_UPSTREAM) | {self._thread}
 
     def has_local_jobs(self) -> bool:
-        """Return whether load-balanced messages are waiting for a thread of this process, or on their way to it."""
+        """Return whether a thread of this process may still get load-balanced messages. Others can return theirs."""
         for (group, name, upstream), balancer in self._balancers.items():
             for member in self._process.local_members(group, name):
-                is_awaited = balancer.waiting or member.address in balancer.threads()
-                if is_awaited and member.accepts(Arrival.LOCAL, upstream | {self._thread}):
+                if not balancer.empty and member.accepts(Arrival.LOCAL, upstream | {self._thread}):
                     return True
         return False
 
@@ -253,6 +251,7 @@ class RecipientTable:
                 if recipient.used < before and (outbox is None or outbox.empty):
                     del recipients[address]
                     if outbox is not None:
+                        self._group_outboxes.pop(outbox.incarnation, None)
                         self.close_outbox(outbox)
         for key, balancer in list(self._balancers.items()):
             if balancer.used < before and balancer.empty:

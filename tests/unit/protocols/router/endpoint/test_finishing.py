@@ -520,6 +520,36 @@ async def test_jobs_go_to_a_member_in_another_process_if_there_is_one(domain, is
 
 
 @scenario()
+async def test_jobs_come_back_from_a_member_whose_process_ends_shortly_afterwards(domain):
+    async def work(thread, message):
+        if message.body:
+            await asyncio.sleep(0.5)
+            handled.append(message.body)
+
+    async def run_replica():
+        async with domain.connect("replica") as replica:
+            (await replica.thread("remote", work)).join("pool")
+            await has_left.wait()
+            await asyncio.sleep(1.2)
+
+    handled, has_left = [], asyncio.Event()
+    replica = asyncio.create_task(run_replica())
+    async with domain.connect("stage") as stage:
+        (await stage.thread("local", work)).join("pool")
+        thread = await stage.thread("submit")
+        await settle()
+        # A member gets several jobs at once only after it has finished some.
+        await asyncio.gather(*(thread.send_confirmed("pool", "job", balanced=True) for _ in range(40)))
+        for body in BODIES:
+            thread.send("pool", "job", body, balanced=True)
+        await settle()
+        has_left.set()
+
+    await replica
+    assert sorted(handled) == BODIES
+
+
+@scenario()
 async def test_task_of_a_manual_ack_handler_can_use_a_send_only_thread(domain):
     async def store(thread, message):
         await asyncio.sleep(0.1)
