@@ -34,6 +34,8 @@ def run(request, broker, shared_store, tmp_path):
         finally:
             process.kill()
         assert "Traceback" not in process.tail()
+        if request.param == "script":  # A fork does not always inherit the hook that deletes temporary files.
+            assert not any(each.is_dir() for each in tmp_path.iterdir())
         status = broker.queue(queue).status
         return sorted(each.stem for each in tmp_path.glob("*.done")), status.ready + status.unacked, process.tail()
 

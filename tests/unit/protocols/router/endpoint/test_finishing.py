@@ -641,6 +641,7 @@ async def test_cycle_of_multicasts_ends(domain):
         left_at = now()
 
     assert now() - left_at < 1
+    assert domain.routers[0].node.switch.dropped == {"skal-msg-drop-shutdown": 1}
 
 
 @scenario()
