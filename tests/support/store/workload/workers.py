@@ -158,6 +158,7 @@ class WorkersWorkload:
             proxy.target = "127.0.0.1", pod.grpc_port
             proxy.cut()
         await asyncio.sleep(4)  # So would the loss of a ping, which gRPC sends after it has received data.
+        await self._pods.wait_in_sync()  # Only such a mirror takes over, and a busy machine can delay both.
         self._pinned_port = 0
         pod.freeze()
         await self._pods.wait_for_failover(name)
