@@ -103,7 +103,7 @@ async def _start_two_routers(stack):
         router.directory.mkdir()
         router.spec["peers"], router.spec["domain"] = [peer.address], "east"
         router._command = True
-        stack.push_async_callback(router.close)
+        stack.push_async_callback(router.kill)  # A second SIGTERM could hit one that is just exiting.
     await asyncio.gather(*(router.start(within=120) for router in routers))
     return routers
 

@@ -1,11 +1,13 @@
 """Dialers keep probing addresses that temporarily resolve to the wrong router or to the caller itself."""
 
 from contextlib import AsyncExitStack
+from unittest.mock import AsyncMock
 
 import pytest
 from structlog.testing import capture_logs
 
 from forebay.client.router import Dropped, OutboxSettings, Process, ProcessSettings
+from forebay.router.links.dialer import LinkDialer
 from forebay.router.links.neighbors import LinkState
 from forebay.router.links.settings import LinkSettings, LinksSettings
 from forebay.router.links.window import RetrySettings
@@ -253,7 +255,9 @@ async def test_first_dial_attempt_is_not_reported_in_problems_or_link_status(net
 # Links that are removed.
 
 
-async def test_removing_a_link_keeps_a_neighbor_that_another_link_reaches(network):
+async def test_removing_a_link_keeps_a_neighbor_that_another_link_reaches(network, monkeypatch):
+    # A probe that overlaps the start of the link would make the spare dialer forget its neighbor for a moment.
+    monkeypatch.setattr(LinkDialer, "is_misdirected", AsyncMock(return_value=False))
     await network.create_proxies("0", "1")
     network.redirect(_0_0="1", _1_0="1")
     await network.start()

@@ -204,6 +204,7 @@ async def test_node_status_reports_identity_peers_and_declaration_counts(make_no
         "selective_acks",
         "discards",
         "fragment_runs",
+        "losses",
     }
     assert node.resources == 2
 
