@@ -16,6 +16,8 @@ A client that has reached the primary by itself uses the same watch to learn of 
 
 ACCEPTS = "forebay-accepts-referral"
 """Metadata key of a stream. The value is `except`, followed by the pods that the client could not reach."""
+NO_PRIMARY = "NO_PRIMARY"
+"""Error reason of a pod that neither serves a call nor knows a pod that does."""
 NOT_PRIMARY = "NOT_PRIMARY"
 """Error reason with which a mirror redirects a call."""
 ADDRESS = "address"

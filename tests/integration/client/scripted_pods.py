@@ -13,6 +13,7 @@ from forebay.protocols.referrals import (
     ITSELF,
     MIRROR,
     MIRRORS,
+    NO_PRIMARY,
     NOT_PRIMARY,
     POD,
     REPLACED,
@@ -42,6 +43,8 @@ class ScriptedPod(ScriptedStore):
         self.calls = []
         """The names of its unary calls."""
         self.closed_watches = 0
+        self.electing_calls = 0
+        """The number of unary calls that it refuses before it serves as the primary."""
         self.cuts_next_stream = False
         """Whether the next Publish stream ends after its first message, as at a proxy's size limit."""
 
@@ -117,6 +120,9 @@ class ScriptedPod(ScriptedStore):
     async def answer(self, name, response, context):
         if self.primary:
             await self.redirect(context, {})
+        if self.electing_calls:
+            self.electing_calls -= 1
+            await context.abort_with_status(as_status(UnavailableError("one is being elected", reason=NO_PRIMARY), "1"))
         self.calls.append(name)
         await self.answers.wait()
         context.set_trailing_metadata(self.description(context))

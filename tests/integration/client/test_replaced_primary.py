@@ -8,9 +8,10 @@ import pytest
 from forebay.client import ConsumeSettings, PublishSettings, Store, make_message
 from forebay.client.resending import SAFE_CALL_BYTES
 from forebay.client.store import call_guard, primary_discovery, successor_watch
+from forebay.client.store import client as client_module
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.protocols.referrals import ABOUT_POD, EPOCH
-from forebay.runtime import BackoffSettings
+from forebay.runtime import BackoffSettings, UnavailableError
 from integration.client.scripted_pods import ScriptedPod
 from integration.client.scripted_store import serving
 from support.common.eventually import eventually
@@ -105,6 +106,33 @@ async def test_repeatable_call_is_made_again_at_the_successor(store, primary, mi
     mirror.succeed_primary()
     await calling
     assert (primary.calls.count(name), mirror.calls) == (2, [name])
+
+
+async def call_during_failover(store, primary, mirror, refusals):
+    await store.queues()
+    primary.freeze()
+    calling = asyncio.create_task(store.queues())
+    await eventually(lambda: mirror.watches)
+    mirror.electing_calls = refusals
+    mirror.succeed_primary()
+    await calling
+
+
+async def test_repeated_call_waits_until_the_successor_serves(store, primary, mirror):
+    await call_during_failover(store, primary, mirror, refusals=2)
+    assert mirror.calls == ["ListQueues"]
+
+
+async def test_repeated_call_fails_if_the_successor_never_serves(store, primary, mirror, monkeypatch):
+    monkeypatch.setattr(client_module, "SUCCESSOR_SECONDS", 0.05)
+    with pytest.raises(UnavailableError, match="being elected"):
+        await call_during_failover(store, primary, mirror, refusals=10**6)
+
+
+async def test_first_attempt_of_a_call_does_not_wait_for_an_election(store, primary):
+    primary.electing_calls = 1
+    with pytest.raises(UnavailableError, match="being elected"):
+        await store.queues()
 
 
 @pytest.mark.parametrize("call", [lambda store: store.get("jobs"), lambda store: store.publish_batch(MESSAGES)])

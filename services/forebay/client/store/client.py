@@ -29,6 +29,7 @@ from forebay.client.store.worker import Handler, Worker
 from forebay.client.urls import is_tls_url, parse_destination
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from forebay.protocols.referrals import NO_PRIMARY
 from forebay.runtime import ClientChannel
 from forebay.runtime.arguments import (
     MAX_UINT64,
@@ -46,6 +47,7 @@ from forebay.runtime.errors import ArgumentError, ForebayError
 from forebay.runtime.grpc import proto_wire
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
 from forebay.runtime.grpc.login_metadata import login_metadata
+from forebay.runtime.grpc.status import from_rpc_error
 from forebay.util.qualified_names import DEFAULT_HOST, SEPARATOR
 from forebay.util.reply_queues import DIRECT_REPLY_TO
 
@@ -53,6 +55,9 @@ R = TypeVar("R")
 
 MAX_REDIRECTS = 3
 """Maximum number of times that a call is redirected to another pod."""
+SUCCESSOR_SECONDS = 5.0
+"""Time for which a repeated call waits for a successor that a mirror has reported, but that does not serve yet."""
+SUCCESSOR_POLL_SECONDS = 0.1
 DEFAULT_PREFETCH = 256
 MAX_PREFETCH = 65_535
 MAX_GET_COUNT = 1000
@@ -902,6 +907,7 @@ class Store(TopologyCalls, Closing):
     async def _call(self, call: Callable[[StoreServiceStub], Awaitable[R]], *, is_repeatable: bool = False) -> R:
         """Make a unary call, following redirects from a mirror to the primary."""
         redirects = 0
+        successor_deadline = 0.0
         while True:
             endpoint = self._route.endpoint()
             try:
@@ -909,8 +915,12 @@ class Store(TopologyCalls, Closing):
                     response = await self._route.run_call(call, endpoint, is_repeatable=is_repeatable)
             except PrimaryReplacedError as error:
                 await self._route.failed(error, endpoint)
+                successor_deadline = monotonic() + SUCCESSOR_SECONDS
                 continue
             except AioRpcError as error:
+                if monotonic() < successor_deadline and from_rpc_error(error).reason == NO_PRIMARY:
+                    await asyncio.sleep(SUCCESSOR_POLL_SECONDS)
+                    continue
                 if redirects == MAX_REDIRECTS or not await self._route.failed(error, endpoint):
                     raise explain(error, endpoint.channel) from error
             else:

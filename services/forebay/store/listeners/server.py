@@ -13,6 +13,7 @@ import structlog
 
 from forebay.api.v1alpha1 import Store, WsListener
 from forebay.api.v1alpha1.store import MQTT_LISTENERS
+from forebay.protocols.referrals import NO_PRIMARY
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.errors import FieldError, FieldViolation, ServiceError, UnavailableError
 from forebay.runtime.grpc.server import GrpcSettings
@@ -194,7 +195,7 @@ class Listeners:
         """Wait until a pod serves. Return True if that is another one, to which the connection is now relayed."""
         deadline, delay = time.monotonic() + HOLD_SECONDS, POLL_SECONDS
         connection.deadline = deadline + HANDSHAKE_SECONDS
-        failure = UnavailableError("no pod serves the queues: see the Store's status", reason="NO_PRIMARY")
+        failure = UnavailableError("no pod serves the queues: see the Store's status", reason=NO_PRIMARY)
         while not self.protocols:
             if relay and (pod := relay.target):
                 try:

@@ -11,7 +11,7 @@ from forebay.api.v1alpha1.store import FsyncMode
 from forebay.lifecycle.report import NAMES_SHOWN
 from forebay.lifecycle.set_aside import SetAside
 from forebay.pb.store.v1.store_pb2 import MirrorComparison
-from forebay.protocols.referrals import ADDRESS, NOT_PRIMARY
+from forebay.protocols.referrals import ADDRESS, NO_PRIMARY, NOT_PRIMARY
 from forebay.runtime.clock import Clock
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.service import Degradation
@@ -124,7 +124,7 @@ class Pod:
             problem = f"this pod is a mirror: connect to the primary, {primary}"
             return UnavailableError(problem, reason=NOT_PRIMARY, retry_after=0.0, facts=facts)
         problem = f"the Store has no primary: {self._candidate.problem or 'one is being elected'}"
-        return UnavailableError(problem, reason="NO_PRIMARY", retry_after=RETRY_SECONDS)
+        return UnavailableError(problem, reason=NO_PRIMARY, retry_after=RETRY_SECONDS)
 
     def access(self) -> list[AccessRule]:
         """Return the rules that let the pods call each other, for a Store with access rules."""

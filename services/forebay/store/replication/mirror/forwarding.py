@@ -9,7 +9,7 @@ from typing import Any, NoReturn, cast
 import grpc
 from grpc.aio import AioRpcError
 
-from forebay.protocols.referrals import ABOUT_POD, WATCH, WATCHES
+from forebay.protocols.referrals import ABOUT_POD, NO_PRIMARY, WATCH, WATCHES
 from forebay.runtime.errors import UnavailableError
 from forebay.runtime.grpc.cancellation import raise_if_interrupted
 from forebay.runtime.grpc.channel import ClientChannel
@@ -252,4 +252,4 @@ def _out_of_memory() -> UnavailableError:
 
 
 def _primary_changed() -> UnavailableError:
-    return UnavailableError("the connection to the primary has ended: try again", reason="NO_PRIMARY", retry_after=0.0)
+    return UnavailableError("the connection to the primary has ended: try again", reason=NO_PRIMARY, retry_after=0.0)
