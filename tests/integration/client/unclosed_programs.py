@@ -234,6 +234,7 @@ def job_arrives_during_the_pause(exporter):
     while (status := exporter.store.queue(exporter.queue).status).ready or status.unacked:
         time.sleep(0.01)
     atexit.register(publish)
+    weakref.finalize(sys, lambda: worker_module._RUNNING and sys.stderr.write("the worker has not returned the job"))
 
 
 def hook_outlives_a_daemonic_helper(exporter):

@@ -2,6 +2,8 @@
 
 import pytest
 
+from forebay.protocols.conduit.conduits.discards import DiscardTally
+from forebay.protocols.conduit.conduits.receipts import MAX_FORFEITS, Origin, OriginLog
 from forebay.protocols.conduit.participant import Participant
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from support.conduit.simulated_network import GROUP, Impairments, SimNet, numbered
@@ -169,3 +171,11 @@ def test_earlier_release_gets_no_acknowledgement_and_reports_the_loss_when_the_s
     net.pump(closing)
     net.run(1)
     assert lost(source) == 1
+
+
+def test_first_loss_is_remembered_however_many_steps_follow():
+    log, peer, count = OriginLog(), 3, 2 * MAX_FORFEITS
+    log.add(Origin(None, "/valve", (peer,), DiscardTally(1)), 0, count)
+    for number in range(count):
+        log.give_up(peer, number, number + 1)
+    assert (peer, 0, count) in log.forfeited
