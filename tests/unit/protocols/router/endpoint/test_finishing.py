@@ -654,3 +654,22 @@ async def test_multicast_that_never_comes_back_delays_the_end_only_briefly(domai
         left_at = now()
 
     assert now() - left_at < 3
+
+
+@scenario()
+async def test_task_cannot_multicast_new_work_into_an_ending_process(domain):
+    async def work(thread, message):
+        await asyncio.sleep(1)
+
+    async def multicast_late():
+        await asyncio.sleep(0.5)
+        feeder.multicast("records", "record")
+
+    async with domain.connect("stage") as stage:
+        (await stage.thread("archive", work)).join("records")
+        feeder = await stage.thread("feeder")
+        feeder.send("archive", "record")
+        late = asyncio.create_task(multicast_late())
+
+    with pytest.raises(ThreadEndedError, match="only handlers can send"):
+        await late
