@@ -152,7 +152,7 @@ async def test_subscriber_that_closes_its_side_ends_the_stream(domain):
 
 
 @scenario()
-async def test_subscriber_whose_name_is_revoked_is_told_so(domain):
+async def test_subscriber_gets_an_error_when_its_name_is_revoked(domain):
     call, node = await subscribe(domain), domain.routers[0].node
 
     await node.configure(replace(node.switch.settings, names=[NameRule("*", ["other"])]), node.neighbors.settings)

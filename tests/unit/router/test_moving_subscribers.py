@@ -58,7 +58,7 @@ def times_handled(worker, name):
 @either_address
 @pytest.mark.parametrize("long_name", ["export", "lookup"])
 @scenario(routers=2)
-async def test_one_long_job_makes_no_request_time_out(domain, recipient, long_name):
+async def test_requests_are_answered_during_a_long_job(domain, recipient, long_name):
     seconds = {}
     worker, shop = await begin(domain, recipient, seconds, prefetch=8)
     export = shop.send(long_name)

@@ -1,6 +1,7 @@
 """`Mailbox`: the part of a thread that receives. It has the thread's state, queue and events."""
 
 import asyncio
+from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterable
 from functools import partial
 from typing import Protocol
@@ -83,7 +84,7 @@ class MailboxHost(Protocol):
         """Ask the threads that a paused thread is waiting for whether they are working."""
 
 
-class Mailbox:
+class Mailbox(ABC):
     """Admits messages, queues them for the handler, and reports those that fail. `thread_state` has the rules."""
 
     def __init__(
@@ -216,9 +217,9 @@ class Mailbox:
             return settlements.is_returnable(message)
         return settlements.manual
 
+    @abstractmethod
     def has_remote_member_for(self, job: Message) -> bool:
         """Return whether another process can take a job that the thread has sent. Internal."""
-        raise NotImplementedError
 
     def _is_local(self, message: Message) -> bool:
         return self.settlements.is_pushed(message) or self._process.local(message.sender) is not None
