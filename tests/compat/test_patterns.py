@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import os
 import subprocess
 import sys
 
@@ -24,7 +25,9 @@ async def unexpected_results(version, directory, seconds):
     await router.start()
     try:
         command = [sys.executable, "-m", "compat.patterns", version, router.address, str(seconds)]
-        output = await asyncio.to_thread(subprocess.check_output, command, cwd=TESTS)
+        # A pattern forks to start its Routers. gRPC's fork handlers would break the connections of the others.
+        environment = os.environ | {"GRPC_ENABLE_FORK_SUPPORT": "false"}
+        output = await asyncio.to_thread(subprocess.check_output, command, cwd=TESTS, env=environment)
     finally:
         await router.close()
     results = json.loads(output.splitlines()[-1])
