@@ -1,17 +1,18 @@
 """Client for BackupService, which Stores and Outfeeds provide."""
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 
 from forebay.client.channels import service_errors
 from forebay.client.service_client import ServiceClient
 from forebay.pb.backup.v1 import backup_pb2 as pb
 from forebay.pb.backup.v1.backup_pb2_grpc import BackupServiceStub
+from forebay.util.callbacks import awaited
 
 
 class BackupClient(ServiceClient):
     """Takes backups of a running service."""
 
-    async def backup(self, receive: Callable[[pb.BackupResponse], Awaitable[None]], kind: str = "") -> None:
+    async def backup(self, receive: Callable[[pb.BackupResponse], object], kind: str = "") -> None:
         """Stream one archive, which is complete when this returns.
 
         Args:
@@ -25,6 +26,6 @@ class BackupClient(ServiceClient):
         try:
             with service_errors(self._channel):
                 async for response in call:
-                    await receive(response)
+                    await awaited(receive(response))
         finally:
             call.cancel()

@@ -8,6 +8,7 @@ from forebay.runtime import ClientChannel
 from forebay.runtime.arguments import Directory
 from forebay.runtime.closing import Closing
 from forebay.runtime.grpc.limits import MESSAGE_LIMIT
+from forebay.util.cancellation import clean_up
 
 
 class ServiceClient(Closing):
@@ -58,4 +59,4 @@ class ServiceClient(Closing):
 
     async def close(self) -> None:
         """Cancel all calls and close the connection."""
-        await self._channel.close()
+        await clean_up(self._channel.close())

@@ -19,6 +19,7 @@ from forebay.client.conduit import Node, Subscription
 from forebay.protocols.conduit.errors import SampleTooLargeError, WindowFullError
 from forebay.protocols.conduit.uri.pattern import Pattern
 from forebay.runtime.ending import hand_over
+from forebay.util.cancellation import clean_up
 from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:
@@ -118,9 +119,11 @@ class Bridge:
                 self.node.stop_intake()
                 for task in tasks:
                     task.cancel()
-                await asyncio.gather(*tasks, return_exceptions=True)
-                for subscription in subscriptions:
-                    await self._drop_rest(subscription)
+                try:
+                    await clean_up(asyncio.gather(*tasks, return_exceptions=True))
+                finally:
+                    for subscription in subscriptions:
+                        await self._drop_rest(subscription)
 
     def stop(self) -> None:
         """Make `run` hand over the samples that the bridge has taken, and then return."""

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import asyncio
-from inspect import isawaitable, iscoroutinefunction
+from inspect import iscoroutinefunction
 from typing import TYPE_CHECKING
 
+from forebay.util.callbacks import awaited
 from forebay.util.ending import log_unfinished
 from forebay.util.library_log import LibraryLogger
 
@@ -34,16 +35,18 @@ class Callbacks:
         task = self._tasks[subscription] = asyncio.create_task(self._run(callback, subscription), name=name)
         task.add_done_callback(lambda _: self._tasks.pop(subscription))
 
-    async def cancel(self) -> None:
+    def cancel(self) -> None:
         """Stop all callbacks, and log the samples of those that were running."""
         for delivery in self._running.values():
             problem = f"the callback for {delivery.uri or delivery.rid} had not returned"
             remedy = "leave the node's block normally, with a close_timeout that is long enough"
             log_unfinished("conduit node", len(delivery.payloads), problem, remedy)
-        tasks = list(self._tasks.values())
-        for task in tasks:
+        for task in self._tasks.values():
             task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def ended(self) -> None:
+        """Wait for the callbacks after `cancel`."""
+        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
 
     async def _run(self, callback: Callback, subscription: Subscription) -> None:
         waits = iscoroutinefunction(callback)
@@ -51,8 +54,8 @@ class Callbacks:
             self._running[subscription] = delivery
             try:
                 answer = callback(delivery) if waits else await asyncio.to_thread(callback, delivery)
-                if isawaitable(answer):
-                    await answer
+                if answer is not None:
+                    await awaited(answer)
             except Exception:
                 log.exception("subscriber failed", uri=delivery.uri, rid=delivery.rid, samples=len(delivery.payloads))
             finally:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 from typing import TYPE_CHECKING
 
+from forebay.client.conduit.event_callbacks import EventCallbacks
 from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationKind
 from forebay.protocols.conduit.listener import Listener
 from forebay.protocols.conduit.transport.notifier import Notifier
@@ -24,18 +25,30 @@ if TYPE_CHECKING:
 log = LibraryLogger(__name__)
 
 
+class Changes(Notifier):
+    """Counts its wake-ups, for a task that was busy instead of waiting."""
+
+    count = 0
+
+    def wake(self) -> None:
+        """See `Notifier`."""
+        self.count += 1
+        super().wake()
+
+
 class NodeListener(Listener):
     """It also counts the node's lost samples."""
 
     def __init__(
         self,
         publishers: dict[int, Publisher],
-        on_peer: Callable[[PeerEvent], None] | None,
-        on_declaration: Callable[[DeclarationEvent], None] | None,
-        on_loss: Callable[[DeliveryLoss], None] | None,
+        on_peer: Callable[[PeerEvent], object] | None,
+        on_declaration: Callable[[DeclarationEvent], object] | None,
+        on_loss: Callable[[DeliveryLoss], object] | None,
     ) -> None:
-        self.changes = Notifier()
+        self.changes = Changes()
         """Woken after each event, and when spilled samples were sent."""
+        self.callbacks = EventCallbacks()
         self.lost = 0
         self.reason = ""
         """The cause of the latest loss."""
@@ -53,7 +66,7 @@ class NodeListener(Listener):
         """Report a session event."""
         self._logged.clear()
         if self._on_peer:
-            self._on_peer(event)
+            self.callbacks.follow(self._on_peer(event))
         self.changes.wake()
 
     def peer_problem(self, problem: PeerProblem, total: int) -> None:
@@ -68,7 +81,7 @@ class NodeListener(Listener):
         if not event.peer_id and event.change in {DeclarationChange.REFUSED, DeclarationChange.CONFLICT}:
             log.warning("a declaration was refused", uri=event.uri or str(event.rid), reason=event.reason)
         if self._on_declaration:
-            self._on_declaration(event)
+            self.callbacks.follow(self._on_declaration(event))
         if event.kind is DeclarationKind.SUBSCRIBER and any(each.aside for each in self._publishers.values()):
             asyncio.get_running_loop().call_soon(self.on_subscriber)
         self.changes.wake()
@@ -84,7 +97,7 @@ class NodeListener(Listener):
             peer = loss.peer_id.hex()
             log.warning("samples were lost", samples=loss.count, uri=loss.uri, peer=peer, reason=loss.reason)
         if self._on_loss:
-            self._on_loss(loss)
+            self.callbacks.follow(self._on_loss(loss))
 
     def samples_discarded(self, discard: Discard) -> None:
         """Count and log accepted samples that no subscriber took."""

@@ -32,6 +32,8 @@ from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extra, Extras
 from forebay.protocols.conduit.wire.properties import DEFAULT_NUMBER_BITS
+from forebay.util.callbacks import awaited, needs_await
+from forebay.util.cancellation import clean_up
 from forebay.util.ending import is_successful, until
 from forebay.util.misuse import MisuseError
 
@@ -67,12 +69,14 @@ REASSEMBLY_BYTES = 8 << 20
 class Node:
     """A conduit node that runs inside this process and talks to Forebay and zhe peers. Use it with `async with`.
 
+    The three callbacks run on the event loop, and must not block it. Async ones run one at a time, in event order.
+
     Args:
         settings: Addresses, peers and limits.
-        on_peer: Called when a peer connects, disconnects or reconnects. It runs on the event loop and must not block.
-        on_declaration: Called when a declaration changes. It runs on the event loop and must not block. With
-            it, peers send all their declarations, rather than those that concern this node.
-        on_loss: Called when reliable samples are given up. It runs on the event loop and must not block.
+        on_peer: Called when a peer connects, disconnects or reconnects.
+        on_declaration: Called when a declaration changes. With it, peers send all their declarations, rather than
+            those that concern this node.
+        on_loss: Called when reliable samples are given up.
 
     Raises:
         SettingError: A setting is invalid.
@@ -82,9 +86,9 @@ class Node:
         self,
         settings: ConduitNodeSettings,
         *,
-        on_peer: Callable[[PeerEvent], None] | None = None,
-        on_declaration: Callable[[DeclarationEvent], None] | None = None,
-        on_loss: Callable[[DeliveryLoss], None] | None = None,
+        on_peer: Callable[[PeerEvent], object] | None = None,
+        on_declaration: Callable[[DeclarationEvent], object] | None = None,
+        on_loss: Callable[[DeliveryLoss], object] | None = None,
     ) -> None:
         if isinstance(settings, str | list | tuple):
             raise MisuseError(
@@ -120,7 +124,11 @@ class Node:
             OSError: A port is in use. Without `wait_for_network`, also if a listen address or the group's interface
                 is missing.
         """
-        await self._runtime.open()
+        try:
+            await self._runtime.open()
+        except asyncio.CancelledError:
+            await clean_up(self._close_runtime())
+            raise
         self._discovery = Discovery(self._runtime, self.settings.discovery_timeout)
         self._runtime.core.reception.is_closing = False
         self._open = True
@@ -134,6 +142,8 @@ class Node:
         If the block has succeeded, callbacks first finish the samples that the node has acknowledged.
         Samples that are unacknowledged after `close_timeout` are reported as lost. A cancelled task does not wait.
         """
+        deadline = time.monotonic() + self.settings.close_timeout
+        events_deadline = -inf
         try:
             if self._open and not isinstance(error, asyncio.CancelledError):
                 with suppress(TimeoutError):
@@ -142,8 +152,10 @@ class Node:
                         if is_successful(error):
                             await self.finish_callbacks()
                             await self._deliver()  # what the callbacks wrote
+                            events_deadline = deadline
         finally:
-            await self._close()
+            self._end_declarations()
+            await clean_up(self._close(events_deadline))
 
     def stop_intake(self) -> None:
         """Take no more samples from peers, which report them as lost. Internal."""
@@ -157,7 +169,7 @@ class Node:
     def _have_callbacks_finished(self) -> bool:
         self.gatherer.flush()
         self._runtime.core.deliver_locally(time.monotonic())
-        return not self._callbacks.busy
+        return not (self._callbacks.busy or self._listener.callbacks.busy)
 
     def _take(self, subscription: Subscription, delivery: Delivery) -> int:
         """Queue samples. A closing node takes only its own, which one callback may have written for another."""
@@ -170,7 +182,7 @@ class Node:
         await self.until(lambda: not any(each.aside and each.matched for each in self._publishers.values()))
         await self._runtime.engine.drained()
 
-    async def _close(self) -> None:
+    def _end_declarations(self) -> None:
         self.stop_intake()
         self.gatherer.flush()
         self._open = False
@@ -183,7 +195,17 @@ class Node:
         for subscription, warn_of_unread in list(self._subscriptions.items()):
             warn_of_unread()
             subscription.close()
-        await self._callbacks.cancel()
+        self._callbacks.cancel()
+
+    async def _close(self, events_deadline: float) -> None:
+        try:
+            await self._callbacks.ended()
+        finally:
+            await self._close_runtime()
+        # Closing causes the last events, such as the loss of unacknowledged samples.
+        await self._listener.callbacks.close(max(0.0, events_deadline - time.monotonic()))
+
+    async def _close_runtime(self) -> None:
         await self._runtime.close(
             lambda: NodeClosedError("the node closed while samples were waiting for window space")
         )
@@ -228,14 +250,20 @@ class Node:
         """Send pending datagrams and reschedule the timers. Call this after using `participant`."""
         self._runtime.advance()
 
-    async def until(self, condition: Callable[[], bool]) -> None:
+    async def until(self, condition: Callable[[], object]) -> None:
         """Wait until a condition on the peers or declarations is true.
 
         Args:
-            condition: Evaluated now and after every peer or declaration event.
+            condition: A plain or async function, which is evaluated now and after every peer or declaration event.
         """
-        while not condition():
-            await self._listener.changes.wait()
+        changes = self._listener.changes
+        while True:
+            seen = changes.count
+            result = condition()
+            if await awaited(result) if needs_await(result) else result:
+                return
+            if changes.count == seen:
+                await changes.wait()
 
     async def drained(self) -> None:
         """Wait until all peers have acknowledged everything written so far. Spilled samples wait for a subscriber.

@@ -5,6 +5,7 @@ import math
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import suppress
 from datetime import timedelta
+from functools import partial
 from itertools import count
 from types import TracebackType
 from typing import Any, Self, TypeVar
@@ -17,12 +18,15 @@ from forebay.client.conduitservice.attachment_stream import TIMEOUT, AttachmentS
 from forebay.client.conduitservice.publisher import Publisher
 from forebay.client.conduitservice.query_responder import Answer, QueryResponder
 from forebay.client.conduitservice.subscription import Subscription
+from forebay.client.errors import ClosedError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import NotFoundError, ServiceError
 from forebay.runtime.arguments import Seconds, as_seconds
 from forebay.runtime.ending import hand_over, is_successful
+from forebay.runtime.grpc.cancellation import is_cancelled
 from forebay.util.aliases import renamed
+from forebay.util.cancellation import clean_up, undo_if_cancelled
 from forebay.util.library_log import LibraryLogger
 
 T = TypeVar("T")
@@ -51,6 +55,10 @@ class Attachment:
         self._handles = count(1)
         self._rids: dict[int, int] = {}
         """Current selection and binding IDs, by the ID first returned to the application."""
+        self._undoing: set[asyncio.Future[Any]] = set()
+        """Withdrawals of cancelled declarations. A new declaration waits for them, because it could conflict."""
+        self._undoing_resources: set[asyncio.Future[Any]] = set()
+        """The same for resources. They wait for all peers, so they delay only other resources."""
 
     async def __aenter__(self) -> Self:
         await self._stream.begin()
@@ -65,20 +73,30 @@ class Attachment:
             else:
                 await asyncio.gather(*(each.write_merged() for each in self._declared(Publisher)))
         finally:
-            await self._close()
+            await clean_up(self._close(is_hurried=is_cancelled()))
 
     async def _finish(self) -> None:
         # The handler of a query may publish.
         await asyncio.gather(*(each.finish() for each in self._declared(QueryResponder)))
         await asyncio.gather(*(each.finish() for each in self._declared(Publisher)))
 
-    async def _close(self) -> None:
-        for each in list(self._stream.declarations.values()):
-            if isinstance(each, Publisher):
-                await each.withdraw()
-            elif isinstance(each, Subscription | QueryResponder):
-                await each.close()
-        await self._stream.close()
+    async def _close(self, *, is_hurried: bool) -> None:
+        try:
+            for each in list(self._stream.declarations.values()):
+                if not isinstance(each, UnaryDeclaration):  # Those end with the stream.
+                    await self._withdraw(each, is_hurried=is_hurried)
+        finally:
+            await self._stream.close()
+
+    async def _withdraw(self, declared: Redeclarable, *, is_hurried: bool) -> None:
+        if isinstance(declared, Publisher):
+            await declared.withdraw()
+        elif isinstance(declared, Subscription):
+            await declared.withdraw(is_hurried=is_hurried)
+        elif isinstance(declared, QueryResponder):
+            await declared.close()
+        else:
+            await self._forget(declared)
 
     def _declared(self, kind: type[T]) -> list[T]:
         return [each for each in self._stream.declarations.values() if isinstance(each, kind)]
@@ -138,7 +156,7 @@ class Attachment:
             return answer
 
         declared = UnaryDeclaration(f"resource {uri}", declare)
-        handle = await self._declare(declared)
+        handle = await self._declare(declared, self._undoing_resources)
         return pb.DeclareResourceResponse(declaration=handle, rid=declared.answer.rid)
 
     async def selection(self, pattern: str, *, globally: bool = False) -> pb.DeclareSelectionResponse:
@@ -333,18 +351,29 @@ class Attachment:
         if number not in declarations:
             raise NotFoundError(f"the client has no declaration {number}: declare it first", reason="NOT_DECLARED")
         with service_errors(channel_of(self._stub)):
-            await self._stream.undeclare(declarations.pop(number))
+            await clean_up(self._stream.undeclare(declarations.pop(number)))
 
-    async def _declare(self, declared: Redeclarable) -> int:
+    async def _declare(self, declared: Redeclarable, undoing: set[asyncio.Future[Any]] | None = None) -> int:
         """Declare something for the life of the attachment and return the application's handle for it."""
         stream, client = self._stream, b""
+        undoing = self._undoing if undoing is None else undoing
+        if undoing:
+            await asyncio.wait(undoing)
         with service_errors(channel_of(self._stub)):
             while not client or client != stream.client:
                 client = await stream.attached()
-                await declared.declare(self._stub, client)
+                # Only the response has the number that is needed to withdraw the declaration.
+                await undo_if_cancelled(declared.declare(self._stub, client), partial(self._undo, declared), undoing)
+        return self._register(declared)
+
+    def _register(self, declared: Redeclarable) -> int:
         handle = next(self._handles)
-        stream.declarations[handle] = declared
+        self._stream.declarations[handle] = declared
         return handle
+
+    async def _undo(self, declared: Redeclarable) -> None:
+        self._register(declared)
+        await self._withdraw(declared, is_hurried=True)
 
     async def _declare_id(
         self, label: str, call: Callable[[ConduitServiceStub, bytes], Awaitable[DeclaredId]]
@@ -363,11 +392,11 @@ class Attachment:
 
         return await self._declare(UnaryDeclaration(label, declare)), first[0]
 
-    async def _forget(self, each: Publisher | Subscription) -> pb.UndeclareResponse | None:
+    async def _forget(self, each: Redeclarable) -> pb.UndeclareResponse | None:
         declarations = self._stream.declarations
         for handle in [handle for handle, other in declarations.items() if other is each]:
             del declarations[handle]
-            with suppress(ServiceError, asyncio.CancelledError), service_errors(channel_of(self._stub)):
+            with suppress(ServiceError, ClosedError), service_errors(channel_of(self._stub)):
                 return await self._stream.undeclare(each)
         return None
 

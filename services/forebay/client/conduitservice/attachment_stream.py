@@ -98,8 +98,13 @@ class AttachmentStream:
 
     async def begin(self) -> None:
         """Attach and stay attached. Raises `ServiceError` if the service is unavailable."""
-        with service_errors(channel_of(self._stub)):
-            await self._attach()
+        try:
+            with service_errors(channel_of(self._stub)):
+                await self._attach()
+        except BaseException:
+            if self._call:
+                self._call.cancel()
+            raise
         self._retrying.heard()
         self._attached.set()
         self._running = asyncio.get_running_loop().create_task(self._run(), name="conduit: attached")
@@ -137,7 +142,7 @@ class AttachmentStream:
             return None
         request = pb.UndeclareRequest(client=declared.client, declaration=declared.number)
         try:
-            with cancellable():
+            with raise_if_interrupted(lambda: failed("the client was closed")):
                 return await self._stub.Undeclare(request, timeout=TIMEOUT)
         except AioRpcError as error:
             # A declaration disappears anyway with the service or the attachment.

@@ -20,6 +20,7 @@ from forebay.runtime import ClientChannel
 from forebay.runtime.arguments import Directory, Seconds, as_integer, as_seconds
 from forebay.runtime.errors import UnimplementedError
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
+from forebay.util.cancellation import clean_up
 from forebay.util.misuse import FROM_HEX, refuse_text
 
 TIMEOUT = 30.0
@@ -72,8 +73,10 @@ class ConduitClient(ServiceClient):
 
     async def close(self) -> None:
         """Cancel all calls and close the connections."""
-        await super().close()
-        await self._pods.close()
+        try:
+            await super().close()
+        finally:
+            await clean_up(self._pods.close())
 
     def attach(
         self, program: str = "", *, retry_timeout: Seconds = math.inf, patience: float | None = None

@@ -26,6 +26,7 @@ from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import ServiceError, SystemClock, from_rpc_error
 from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
+from forebay.util.cancellation import clean_up
 
 T = TypeVar("T")
 
@@ -106,19 +107,27 @@ class Consumer:
         raise refusals[-1]
 
     async def _open_stream(self) -> None:
-        with service_errors(channel_of(self._stub)):
-            await self._receive()
+        try:
+            with service_errors(channel_of(self._stub)):
+                await self._receive()
+        except asyncio.CancelledError:
+            call, self._call = self._call, None
+            if call:
+                call.cancel()
+            raise
         self._open = True
 
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         self._open = False
-        if self._reading:
-            self._reading.cancel()
-            await asyncio.gather(self._reading, return_exceptions=True)
-        if self._call:
-            self._call.cancel()
+        try:
+            if self._reading:
+                self._reading.cancel()
+                await clean_up(asyncio.gather(self._reading, return_exceptions=True))
+        finally:
+            if self._call:
+                self._call.cancel()
 
     def __aiter__(self) -> Self:
         return self

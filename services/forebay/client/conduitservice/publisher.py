@@ -31,8 +31,9 @@ from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE, Audien
 from forebay.protocols.conduit.errors import SamplesLostError
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.runtime.ending import hand_over, is_successful, log_unfinished
-from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
+from forebay.runtime.grpc.cancellation import cancel_requests, cancellable, failed, raise_if_interrupted
 from forebay.runtime.grpc.heartbeats import HeartbeatWriter
+from forebay.util.cancellation import clean_up, detach
 from forebay.util.library_log import LibraryLogger
 from forebay.util.misuse import check_payloads
 
@@ -153,14 +154,28 @@ class Publisher:
     async def _send_batch(self, samples: Sequence[bytes], *, stop_at_unmatched: bool = False) -> _PendingBatch:
         async with self._order_lock:
             await self._ready.wait()
-            async with self._write_lock:
+            await self._write_lock.acquire()
+            try:
                 if self._error:
                     raise self._error
                 # The request checks the samples and copies them, so that the caller may reuse its list.
                 request = pb.PublishRequest(samples=samples, stop_at_unmatched=stop_at_unmatched)
-                batch = _PendingBatch(request.samples)
-                self._pending.append(batch)
-                await self._write(self._requests, request)
+            except BaseException:
+                self._write_lock.release()
+                raise
+            return await self._write_batch(request)
+
+    async def _write_batch(self, request: pb.PublishRequest) -> _PendingBatch:
+        """Write a batch, and then release the write lock. Cancelling the write itself would end the whole stream."""
+        batch = _PendingBatch(request.samples)
+        self._pending.append(batch)
+        writing = detach(self._write(self._requests, request))
+        writing.add_done_callback(lambda _: self._write_lock.release())
+        try:
+            await asyncio.shield(writing)
+        except asyncio.CancelledError:
+            batch.settled.cancel()
+            raise
         return batch
 
     async def matched(self) -> bool:
@@ -274,7 +289,7 @@ class Publisher:
                 await self.write_merged()
         finally:
             self._give_up()
-        await self.withdraw()
+            await clean_up(self.withdraw())
 
     async def finish(self) -> None:
         """Wait for the outcomes of the calls so far, except those that were cancelled. Internal."""
@@ -365,7 +380,8 @@ class Publisher:
             client = self.client
             try:
                 request = pb.GetPublisherRequest(client=client, publisher=self.number)
-                return await self._stub.GetPublisher(request, timeout=TIMEOUT)
+                with cancellable(cancel_requests()):
+                    return await self._stub.GetPublisher(request, timeout=TIMEOUT)
             except AioRpcError as error:
                 self._on_call_failed(client, error)
 
@@ -401,7 +417,8 @@ class Publisher:
         client, accepted = self.client, self._accepted
         request = pb.DrainPublisherRequest(client=client, publisher=self.number, position=position)
         try:
-            response = await self._stub.DrainPublisher(request)
+            with cancellable(cancel_requests()):
+                response = await self._stub.DrainPublisher(request)
         except AioRpcError as error:
             self._on_call_failed(client, error)
             return None
@@ -492,8 +509,10 @@ class Publisher:
                 requests.start(self._heartbeat)
                 self._ready.set()
 
-    def _heartbeat(self) -> pb.PublishRequest:
+    def _heartbeat(self) -> pb.PublishRequest | None:
         """Return an empty batch. Like every request, it gets an outcome."""
+        if self._write_lock.locked():
+            return None  # It would overtake a batch that is already pending.
         self._pending.append(_PendingBatch(()))
         return pb.PublishRequest()
 

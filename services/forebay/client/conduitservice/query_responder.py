@@ -15,6 +15,7 @@ from forebay.runtime import from_rpc_error
 from forebay.runtime.ending import log_unfinished
 from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
 from forebay.runtime.grpc.heartbeats import HeartbeatWriter
+from forebay.util.callbacks import awaited
 from forebay.util.library_log import LibraryLogger
 from forebay.util.misuse import refuse_text
 
@@ -74,6 +75,7 @@ class QueryResponder:
             call.cancel()
         else:
             self._running = asyncio.ensure_future(self._run(call, client))
+            self._running.add_done_callback(lambda _: call.cancel())  # also if it is cancelled before it starts
 
     def lost(self) -> None:
         """Do nothing. Internal: called when the connection to the service is lost."""
@@ -108,7 +110,6 @@ class QueryResponder:
                 self.fail(from_rpc_error(error))
         finally:
             self._unanswered = 0
-            call.cancel()
 
     async def _answer_all(self, response: pb.AnswerResponse, requests: HeartbeatWriter) -> None:
         for problem in response.faults:
@@ -129,7 +130,7 @@ class QueryResponder:
     async def _answer_query(self, query: pb.PeerQuery) -> pb.QueryAnswer:
         """Return the replies to one query. If the handler raises, log the error and report a failure."""
         try:
-            found = await self._answer(query)
+            found = await awaited(self._answer(query))
             replies = [pb.Reply(uri=uri, payload=refuse_text("a reply", payload)) for uri, payload in found]
         except Exception:
             log.exception("a query could not be answered", uri=query.uri)

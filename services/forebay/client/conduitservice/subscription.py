@@ -14,8 +14,9 @@ from forebay.client.failures import explain
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.protocols.conduit.unmatched import UNREAD, UNREAD_REMEDY
-from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
+from forebay.runtime.grpc.cancellation import failed, is_cancelled, raise_if_interrupted
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
+from forebay.util.cancellation import clean_up
 from forebay.util.library_log import LibraryLogger
 
 SILENT_CHECKS, CHECK_SECONDS = 100, 0.1
@@ -109,15 +110,21 @@ class Subscription:
 
     async def close(self) -> None:
         """Undeclare the subscriber and stop the iteration. Samples that remain `unread` cause a warning."""
-        was_closed, is_cut_short = self._is_closed, False
+        await clean_up(self.withdraw(is_hurried=is_cancelled()))
+
+    def withdraw(self, *, is_hurried: bool) -> Awaitable[None]:
+        """Stop the iteration now, and return the rest of `close`. Internal."""
+        was_closed = self._is_closed
         self._is_closed = True
         self.fail(ClosedError("the subscription was closed"))
-        response = None
+        return self._undeclare(CHECK_SECONDS if is_hurried else CLOSE_SECONDS, was_closed=was_closed)
+
+    async def _undeclare(self, seconds: float, *, was_closed: bool) -> None:
+        """Wait up to `seconds` for the rest of the stream, to count its samples."""
+        response, is_cut_short = None, False
         try:
             response = await self._forget(self)
-            task = asyncio.current_task()
             if self._reading:
-                seconds = CHECK_SECONDS if task and task.cancelling() else CLOSE_SECONDS
                 await asyncio.wait([self._reading], timeout=seconds)
                 is_cut_short = not self._reading.done()
         finally:

@@ -48,6 +48,8 @@ from forebay.runtime.grpc import proto_wire
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
 from forebay.runtime.grpc.login_metadata import login_metadata
 from forebay.runtime.grpc.status import from_rpc_error
+from forebay.util.callbacks import awaited, needs_await
+from forebay.util.cancellation import clean_up
 from forebay.util.qualified_names import DEFAULT_HOST, SEPARATOR
 from forebay.util.reply_queues import DIRECT_REPLY_TO
 
@@ -202,8 +204,13 @@ class Store(TopologyCalls, Closing):
             await self._close_connections()
 
     async def _close_connections(self) -> None:
-        if self._publisher and self._publisher._is_usable():
-            await self._publisher.close()
+        try:
+            if self._publisher and self._publisher._is_usable():
+                await self._publisher.close()
+        finally:
+            await clean_up(self._close_route())
+
+    async def _close_route(self) -> None:
         for requester in list(self._requesters.values()):
             if requester.is_usable():
                 await requester.close()
@@ -439,7 +446,7 @@ class Store(TopologyCalls, Closing):
         self,
         messages: Sequence[pb.Message | bytes],
         origin: pb.Origin | None = None,
-        on_blocked: Callable[[str], None] | None = None,
+        on_blocked: Callable[[str], object] | None = None,
         *,
         forwarding: bool = False,
     ) -> list[pb.Confirm]:
@@ -470,7 +477,7 @@ class Store(TopologyCalls, Closing):
         queue: str,
         messages: Sequence[pb.Message | bytes],
         origin: pb.Origin | None = None,
-        on_blocked: Callable[[str], None] | None = None,
+        on_blocked: Callable[[str], object] | None = None,
     ) -> list[pb.Confirm]:
         """Like `publish_batch`, for an administrator who moves AMQP messages from another broker into one queue.
 
@@ -495,7 +502,7 @@ class Store(TopologyCalls, Closing):
         return await self._publish_request(request, len(messages), on_blocked, is_repeatable=origin is not None)
 
     async def _publish_request(
-        self, request: bytes, count: int, on_blocked: Callable[[str], None] | None, *, is_repeatable: bool
+        self, request: bytes, count: int, on_blocked: Callable[[str], object] | None, *, is_repeatable: bool
     ) -> list[pb.Confirm]:
         async def publish(stub: Any) -> list[pb.Confirm]:
             confirms: list[pb.Confirm] = []
@@ -504,7 +511,9 @@ class Store(TopologyCalls, Closing):
                 async for response in call:
                     confirms += response.confirms
                     if on_blocked and response.HasField("blocked"):
-                        on_blocked(response.blocked)
+                        result = on_blocked(response.blocked)
+                        if needs_await(result):
+                            await awaited(result)
             finally:
                 call.cancel()
             return confirms

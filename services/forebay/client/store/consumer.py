@@ -39,6 +39,7 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime import Clock, SystemClock, from_rpc_error
 from forebay.runtime.closing import Closing
+from forebay.util.cancellation import clean_up
 from forebay.util.ending import log_unfinished
 from forebay.util.library_log import LibraryLogger
 
@@ -352,8 +353,14 @@ class Consumer(Closing):
         running = self._running
         if running is None:
             return
-        if not running.done() and not self._settlements.lost:
+        if running.done() or self._settlements.lost:
+            running.cancel()
+        else:
             self._end_stream()
+        await clean_up(self._wait_for_end(running))
+
+    async def _wait_for_end(self, running: "asyncio.Task[None]") -> None:
+        if not running.done():
             await asyncio.wait([running], timeout=CLOSE_SECONDS)
         running.cancel()
         await asyncio.gather(running, return_exceptions=True)

@@ -43,6 +43,7 @@ from forebay.runtime.ending import HANDOVER_SECONDS, hand_over, is_successful, l
 from forebay.runtime.errors import ForebayError
 from forebay.runtime.grpc.cancellation import is_cancelled
 from forebay.runtime.grpc.status import is_from_service
+from forebay.util.cancellation import clean_up
 from forebay.util.library_log import LibraryLogger
 from forebay.util.misuse import check_payloads
 
@@ -348,10 +349,12 @@ class Publisher:
             return
         self._ending = True
         self._has_work.set()
-        if not self._window and not self._running.done() and not self._retrying.failures and not is_cancelled():
-            await asyncio.wait([self._running], timeout=CLOSE_SECONDS)
-        self._running.cancel()
-        await asyncio.gather(self._running, return_exceptions=True)
+        try:
+            if not self._window and not self._running.done() and not self._retrying.failures and not is_cancelled():
+                await asyncio.wait([self._running], timeout=CLOSE_SECONDS)
+        finally:
+            self._running.cancel()
+            await clean_up(asyncio.gather(self._running, return_exceptions=True))
 
     async def _resume(self, last_number: Callable[[str], Awaitable[int]]) -> None:
         """Before `start`: continue after the last number in the store, which no other publisher can raise any more."""

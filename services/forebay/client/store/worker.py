@@ -26,6 +26,8 @@ from forebay.client.store.handler_threads import HandlerThreads
 from forebay.client.store.job_series import JobSeries
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.cancellation import is_cancelled
+from forebay.util.callbacks import awaited
+from forebay.util.cancellation import without_repeated_cancellation
 from forebay.util.library_log import LibraryLogger
 
 Handler = Callable[[Delivery], object]
@@ -97,7 +99,8 @@ class Worker:
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         self.stop()
-        await self._background
+        with without_repeated_cancellation():
+            await self._background
 
     async def run(self) -> None:
         """Handle messages until `stop`. Cancelling this call cancels async handlers, and requeues all running jobs.
@@ -280,8 +283,8 @@ class Worker:
                 series.close()
         else:
             result = self._handler(series.job)
-        if inspect.isawaitable(result):
-            await result
+        if result is not None:
+            await awaited(result)
         replies, series.job._replies = series.job._replies, None
         if replies and self._send_reply and not (self._abandoned and is_cancelled()):
             try:

@@ -4,9 +4,10 @@ import asyncio
 from collections.abc import Callable
 from typing import Literal, TypeAlias, cast
 
-from forebay.protocols.router.endpoint.handlers import BlockingHandler, BlockingThread, Handler
+from forebay.protocols.router.endpoint.handlers import BlockingHandler, BlockingThread, Handler, call_blocking
 from forebay.protocols.router.endpoint.thread import Thread
 from forebay.protocols.router.message import Message
+from forebay.util.callbacks import awaited, needs_await
 from forebay.util.library_log import LibraryLogger
 
 OnError: TypeAlias = Literal["stop", "reject"]
@@ -49,7 +50,8 @@ def rejecting(handler: Handler, failures: FailureLog) -> Handler:
         # Before Python 3.13, a TaskGroup whose task fails leaves a cancellation request behind, so only new ones count.
         cancellations = task.cancelling()
         try:
-            await handler(thread, message)
+            if (result := await handler(thread, message)) is not None and needs_await(result):
+                await awaited(result)
         except (Exception, asyncio.CancelledError) as error:
             if isinstance(error, asyncio.CancelledError) and task.cancelling() > cancellations:
                 raise
@@ -64,7 +66,7 @@ def rejecting_blocking(handler: BlockingHandler, failures: FailureLog) -> Blocki
     def handle(thread: BlockingThread, message: Message) -> None:
         try:
             try:
-                handler(thread, message)
+                call_blocking(handler, thread, message)
             finally:
                 thread.flush()
         except Exception as error:  # noqa: BLE001 `record` logs it

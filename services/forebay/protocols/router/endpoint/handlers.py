@@ -7,7 +7,6 @@ from collections.abc import Awaitable, Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from functools import partial
-from inspect import isawaitable
 from typing import Any, TypeAlias, TypeVar
 
 from forebay.protocols.router.endpoint.thread import Thread
@@ -19,6 +18,7 @@ from forebay.protocols.router.events import Event
 from forebay.protocols.router.flags import NOTIFY_DROP, REQUEST
 from forebay.protocols.router.message import Fields, Marker, Message
 from forebay.protocols.router.skal import DEFAULT_TTL
+from forebay.util.callbacks import awaited, needs_await, refuse_awaitable
 from forebay.util.library_log import LibraryLogger
 
 R = TypeVar("R")
@@ -26,6 +26,7 @@ R = TypeVar("R")
 
 TURN_SECONDS = 0.005
 """Time slice for which one thread handles messages before it yields."""
+_WRAPPER_REMEDY = "make the outermost function `async def`, or bind arguments with functools.partial"
 
 log = LibraryLogger(__name__)
 
@@ -221,8 +222,8 @@ class BlockingThread:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result()
 
 
-Handler: TypeAlias = Callable[[Thread, Message], Awaitable[None]]
-BlockingHandler: TypeAlias = Callable[[BlockingThread, Message], None]
+Handler: TypeAlias = Callable[[Thread, Message], Awaitable[object]]
+BlockingHandler: TypeAlias = Callable[[BlockingThread, Message], object]
 OnEvent: TypeAlias = Callable[[Thread, Event], Awaitable[None] | None]
 
 
@@ -270,9 +271,7 @@ async def _handle_events(thread: Thread, on_event: OnEvent | None) -> None:
             waiting = len(thread.queue.internal)
             thread.begin_turn()
             CURRENT_UPSTREAM.set(NO_UPSTREAM)  # The event does not result from the latest message.
-            result = on_event(thread, event)
-            if isawaitable(result):
-                await result
+            await awaited(on_event(thread, event))
             thread.end_turn()
             # A local thread refuses a message at once, so an `on_event` that sends it again causes its own next call.
             if len(thread.queue.internal) > waiting:
@@ -284,9 +283,7 @@ async def handle_last_events(thread: Thread, on_event: OnEvent) -> None:
     has_failed = False
     while (event := thread.queue.take_internal()) is not None:
         try:
-            result = on_event(thread, event)
-            if isawaitable(result):
-                await result
+            await awaited(on_event(thread, event))
         except Exception:
             if not has_failed:
                 log.exception("on_event failed after its thread had ended", thread=thread.address)
@@ -310,7 +307,8 @@ async def _take_turn(thread: Thread, handler: Handler, unawaited: _UnawaitedRepl
             thread.drop_expired(message)
         else:
             try:
-                await handler(thread, message)
+                if (result := await handler(thread, message)) is not None and needs_await(result):
+                    await awaited(result)
             except NotARequestError as error:
                 unawaited.record(message, error)
             except BaseException:
@@ -343,6 +341,12 @@ async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEve
         pool.shutdown(wait=False)
 
 
+def call_blocking(handler: BlockingHandler, thread: BlockingThread, message: Message) -> None:
+    """Call a plain handler. A coroutine that it returns cannot run, because a `BlockingThread` would block the loop."""
+    if (result := handler(thread, message)) is not None:
+        refuse_awaitable("the plain handler", result, _WRAPPER_REMEDY)
+
+
 def _take_blocking_turn(thread: Thread, facade: BlockingThread, handler: BlockingHandler) -> None:
     CURRENT_TURN.set(thread.turn)  # The calls that this OS thread runs on the event loop inherit its context.
     queue, gate, end = thread.queue, thread.gate, time.monotonic() + TURN_SECONDS
@@ -355,7 +359,7 @@ def _take_blocking_turn(thread: Thread, facade: BlockingThread, handler: Blockin
             facade.drop_expired(message)
         else:
             try:
-                handler(facade, message)
+                call_blocking(handler, facade, message)
             except BaseException:
                 thread.interrupted = message
                 raise

@@ -2,7 +2,7 @@
 
 import asyncio
 import secrets
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Iterable
 from inspect import iscoroutinefunction
 from types import TracebackType
 from typing import Any, Protocol, Self, cast, get_args
@@ -32,11 +32,13 @@ from forebay.protocols.router.endpoint.unheard_failures import UnheardFailures
 from forebay.protocols.router.events import Crashed, Failure, Undelivered
 from forebay.protocols.router.flags import REQUEST
 from forebay.protocols.router.groups import GroupFilters
+from forebay.protocols.router.message import Message
 from forebay.protocols.router.skal import ALARM_THREAD_CRASHED, DROP_SHUTDOWN, OUTCOME_UNKNOWN
 from forebay.protocols.router.thread_queue import QueueLimits
 from forebay.runtime import Clock, ServiceError
 from forebay.runtime.ending import hand_over, is_successful, log_unfinished, until
 from forebay.runtime.errors import ArgumentError
+from forebay.util.cancellation import clean_up
 from forebay.util.library_log import LibraryLogger
 
 TICK_SECONDS = 0.5
@@ -182,12 +184,22 @@ class BaseProcess:
         await until(lambda: self._is_removed or not self._stream.attached.is_set())
 
     async def _close(self) -> None:
-        while tasks := list(self._tasks):
-            for task in tasks:
-                task.cancel()
+        await clean_up(self._release(self._cancel_tasks()))
+
+    def _cancel_tasks(self) -> list[asyncio.Task[None]]:
+        tasks = list(self._tasks)
+        for task in tasks:
+            task.cancel()
+        return tasks
+
+    async def _release(self, tasks: list[asyncio.Task[None]]) -> None:
+        """Wait for the cancelled tasks and for those that they start, and give up what is left."""
+        while True:
             await asyncio.gather(*tasks, return_exceptions=True)
             # Since Python 3.12, `gather` does not yield for finished tasks, so their callbacks may not have run.
             self._tasks.difference_update(tasks)
+            if not (tasks := self._cancel_tasks()):
+                break
         self._log_unknown()
         self._unheard.flush()
         self._log_unfinished()
@@ -260,11 +272,21 @@ class BaseProcess:
         self.epoch += 1
         try:
             await self._registrations.register(thread, self._running, attached=self._stream.attached.is_set())
+        except asyncio.CancelledError:
+            self._withdraw(thread)
+            raise
         except BaseException:
             self.remove(thread)
             raise
         self._supervisor.begin(thread, handler, on_event, on_error)
         return thread
+
+    def _withdraw(self, thread: Thread) -> None:
+        """Undo the registration of a thread that will never run. Messages may already have reached it."""
+        thread.stop()
+        self._supervisor.release(thread, thread.queue.clear(), None)
+        self.remove(thread)
+        self.outgoing.withdraw_birth(thread.name)
 
     def remove(self, thread: Thread) -> None:
         """Forget a thread and free its name. Internal."""
@@ -357,6 +379,7 @@ class BaseProcess:
             not self._registrations.answered(registration)
             and not known
             and (thread := self.threads.get(registration.name))
+            and not self._registrations.is_pending(thread)  # The answer is for a cancelled predecessor.
         ):
             # Another thread took the name while this process was disconnected, or the rules do not allow this one.
             log.error("thread stopped: the router refused it", thread=thread.address, problem=registration.problem)
@@ -473,6 +496,11 @@ class PendingRegistrations:
         finally:
             del self._waiting[key]
 
+    def is_pending(self, thread: Thread) -> bool:
+        """Return whether a thread still awaits its own answer."""
+        answered = self._waiting.get((thread.name, thread.incarnation))
+        return answered is not None and not answered.done()
+
     def answered(self, registration: pb.Registration) -> bool:
         """Complete a registration, and return whether it was pending."""
         answered = self._waiting.get((registration.name, registration.incarnation))
@@ -576,6 +604,11 @@ class ThreadSupervisor:
             self.unhandled += sum(message not in thread.settlements.open for message in left)
         else:
             self._stop_listening(thread)
+        self.release(thread, queued, error)
+        self._process.spawn(self._unregister(thread))
+
+    def release(self, thread: Thread, queued: Iterable[Message], error: Exception | None) -> None:
+        """Close a stopped thread, and tell the senders of the messages that it has not handled."""
         for message in queued:
             thread.report_failure(message, _UNHANDLED)
         if thread.interrupted and thread.interrupted.head.flags & REQUEST:
@@ -587,7 +620,6 @@ class ThreadSupervisor:
         for group in self._process.filters.drop(thread.name):
             self._process.incoming.gaps.forget(group)
         self._process.epoch += 1
-        self._process.spawn(self._unregister(thread))
 
     def _stop_listening(self, thread: Thread) -> None:
         thread.has_listener = False

@@ -105,6 +105,12 @@ class RequestBuffer:
         self._births.append(pb.Birth(name=name, incarnation=incarnation, has_backlog=has_backlog))
         self.wake()
 
+    def withdraw_birth(self, name: str) -> None:
+        """Undo a thread's registration, whether or not it has been sent."""
+        # A birth that is queued together with a death is sent after it.
+        self._births = [birth for birth in self._births if birth.name != name]
+        self.death(name)
+
     def death(self, name: str) -> None:
         """Queue the deregistration of a thread."""
         self._deaths.append(name)

@@ -1,0 +1,49 @@
+"""Awaits what an embedded node's `on_peer`, `on_declaration` and `on_loss` return, because its core cannot wait."""
+
+import asyncio
+from collections import deque
+
+from forebay.util.callbacks import awaited, discard, needs_await
+from forebay.util.ending import log_unfinished
+from forebay.util.library_log import LibraryLogger
+
+log = LibraryLogger(__name__)
+
+
+class EventCallbacks:
+    """Awaits one result at a time, so that the application sees the events in their order."""
+
+    def __init__(self) -> None:
+        self._waiting: deque[object] = deque()
+        self._task: asyncio.Task[None] | None = None
+
+    @property
+    def busy(self) -> bool:
+        """Whether a callback has not finished."""
+        return self._task is not None and not self._task.done()
+
+    def follow(self, result: object) -> None:
+        """Await a callback's result if it needs that. An exception is logged."""
+        if needs_await(result):
+            self._waiting.append(result)
+            if not self.busy:
+                self._task = asyncio.create_task(self._run(), name="conduit: events")
+
+    async def close(self, seconds: float) -> None:
+        """Give the callbacks time to finish, and then cancel and log the rest."""
+        if self._task and self.busy:
+            await asyncio.wait([self._task], timeout=seconds)
+        problem = "on_peer, on_declaration or on_loss had not handled these events"
+        remedy = "leave the node's block normally, with a close_timeout that is long enough"
+        log_unfinished("conduit node", len(self._waiting) + self.busy, problem, remedy)
+        while self._waiting:
+            discard(self._waiting.pop())
+        if self._task and self._task.cancel():
+            await asyncio.wait([self._task])
+
+    async def _run(self) -> None:
+        while self._waiting:
+            try:
+                await awaited(self._waiting.popleft())
+            except Exception:
+                log.exception("an event callback failed")

@@ -1,0 +1,32 @@
+"""The rule for the result of an application's callback: an awaitable is awaited, or else refused with an error."""
+
+from collections.abc import Coroutine
+from inspect import isawaitable
+from typing import Any
+
+
+def needs_await(result: object) -> bool:
+    """Return whether a result does its work only if it is awaited. A task or a future runs by itself."""
+    return isawaitable(result) and not hasattr(result, "add_done_callback")
+
+
+async def awaited(result: object) -> Any:
+    """Return the value of a callback's result. An async wrapper may in turn return the coroutine that it wraps."""
+    if isawaitable(result):
+        result = await result
+    while isawaitable(result) and needs_await(result):
+        result = await result
+    return result
+
+
+def discard(result: object) -> None:
+    """Give up a result that will never be awaited, without Python's warning about that."""
+    if isinstance(result, Coroutine):
+        result.close()
+
+
+def refuse_awaitable(name: str, result: object, remedy: str) -> None:
+    """Raise `TypeError` if a callback has returned an awaitable where nothing can await it."""
+    if needs_await(result):
+        discard(result)
+        raise TypeError(f"{name} returned a {type(result).__name__}, which cannot be awaited: {remedy}")
