@@ -7,6 +7,7 @@ import pytest
 
 from forebay.client.router import DroppedError, Flag, NoReplyError, OutcomeUnknownError
 from forebay.pb.router.v1 import router_pb2 as pb
+from forebay.router.gateway import left_messages
 from support.router.threads import Inbox
 from support.router.virtual import now, scenario, settle
 
@@ -549,17 +550,84 @@ async def test_member_answers_the_requests_that_the_filter_of_a_staying_member_e
 
 @either_address
 @scenario(routers=2)
-async def test_request_waits_behind_an_earlier_message_unless_it_has_another_sender(domain, recipient):
-    _, shop = await begin(domain, recipient, QUICK | {"export": 7}, prefetch=8)
+async def test_request_is_answered_after_the_earlier_messages_of_its_sender(domain, recipient):
+    worker, shop = await begin(domain, recipient, QUICK | {"export": 7}, prefetch=8)
+    export = shop.send("export")
+    await start_stopping(domain)
+    earlier = [shop.send("lookup", b"1"), shop.ask("lookup", b"2", seconds=30)]
+    await settle()
+
+    await shop.ask("lookup", b"3", seconds=0.5)
+    later = shop.send("lookup", b"4")
+    await asyncio.sleep(1)
+
+    handled = [message.body for message in worker.handled]
+    assert handled[-1] == b"3"
+    assert recipient == "pool" or handled == [b"1", b"2", b"3"]  # A pool keeps no order.
+    await asyncio.gather(export, later, *earlier)
+    assert times_handled(worker, "lookup") == {1}
+
+
+@either_address
+@scenario(routers=2)
+async def test_sender_that_mixes_messages_and_requests_gets_every_answer(domain, recipient):
+    def mix(name, body):
+        return asyncio.gather(shop.send(name, b"message " + body), shop.ask(name, b"request " + body, seconds=2))
+
+    worker, shop = await begin(domain, recipient, QUICK, prefetch=8)
+    export = shop.send("export")
+    await start_stopping(domain)
+
+    await repeat(mix, "lookup", 40, 0.25)
+
+    assert times_handled(worker, "lookup") == {1}
+    assert isinstance(export.exception(), OutcomeUnknownError)
+
+
+@either_address
+@scenario(routers=2)
+async def test_messages_before_a_request_wait_for_a_stream_that_ends_soon(domain, recipient):
+    worker, shop = await begin(domain, recipient, {"export": 1, "lookup": 3}, prefetch=8)
+    export = shop.send("export")
+    stopping = await start_stopping(domain)
+    earlier = shop.send("lookup", b"1")
+    await settle()
+
+    await asyncio.gather(export, earlier, shop.ask("lookup", b"2", seconds=9))
+
+    assert await stopping < 1.5
+    assert [message.body for message in worker.received] == [b"", b"1", b"2"]
+
+
+@either_address
+@scenario(routers=2)
+async def test_short_request_of_another_sender_ends_the_wait_of_the_first(domain, recipient):
+    worker, shop = await begin(domain, recipient, QUICK | {"export": 7}, prefetch=8)
     other = Shop(await domain.thread("other"), recipient)
     export = shop.send("export")
     await start_stopping(domain)
-    waiting = shop.send("lookup")
+    patient = shop.ask("lookup", seconds=9)
+    await settle()
+    returned = other.ask("lookup", seconds=8)
     await settle()
 
-    behind = shop.ask("lookup", seconds=2)
-    await other.ask("lookup", seconds=2)
+    await asyncio.gather(other.ask("lookup", seconds=1), patient, returned, export)
+
+    assert len(worker.handled) == 4
+
+
+@scenario(routers=2)
+async def test_request_cannot_overtake_messages_that_were_too_large_to_keep(domain, monkeypatch):
+    monkeypatch.setattr(left_messages, "MAX_KEPT_BYTES", 2000)
+    worker, shop = await begin(domain, "catalog", QUICK | {"export": 7}, prefetch=8)
+    export = shop.send("export")
+    await start_stopping(domain)
+    bodies = [bytes([number]) * 1000 for number in range(3)]
+    earlier = [shop.send("lookup", body) for body in bodies]
+    await settle()
 
     with pytest.raises(NoReplyError):
-        await behind
-    await asyncio.gather(export, waiting)
+        await shop.ask("lookup", seconds=2)
+
+    await asyncio.gather(export, *earlier)
+    assert [message.body for message in worker.received[1:]] == bodies

@@ -52,6 +52,11 @@ class OutboxSettings:
         return messages * part >= self.window_messages or nbytes * part >= self.window_bytes
 
 
+def timeout_ms(deadline: float, now: float) -> int:
+    """Return the `Parcel.timeout_ms` for a monotonic deadline."""
+    return ceil((deadline - now) * 1000) or -1
+
+
 class Chunk:
     """Consecutive messages that are sent as one parcel."""
 
@@ -247,7 +252,7 @@ class Outbox:
         if self._group:
             parcel.group = self._group
         if chunk.deadline:
-            parcel.timeout_ms = ceil((chunk.deadline - now) * 1000) or -1
+            parcel.timeout_ms = timeout_ms(chunk.deadline, now)
         return parcel
 
     def resolve(self, first: int, count: int) -> list[Chunk]:

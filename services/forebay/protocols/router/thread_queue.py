@@ -127,6 +127,10 @@ class ThreadQueue(Generic[I, M]):
             self._direct.add(len(messages), nbytes)
         (self._urgent if urgent else self._regular).extend(messages)
 
+    def put_back(self, messages: Sequence[M]) -> None:
+        """Return messages that were taken, so that they are taken next, in their order."""
+        self._urgent.extendleft(reversed(messages))
+
     def offer(self, messages: Sequence[M], nbytes: int, *, urgent: bool, router_holds: bool = False) -> int:
         """Add group messages of about `nbytes` as far as the limits allow, and return the number that did not fit."""
         length = len(self)

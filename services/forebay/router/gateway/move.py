@@ -2,7 +2,8 @@
 
 The stream lasts until its deliveries are acknowledged, or until the router's time is up. While a delivery from before
 the stop keeps it open, the subscriber also gets what could not wait: broadcasts, and requests that would expire before
-it could return. It gets a load-balanced request only if it has capacity, and no member that stays can take it.
+it could return. It gets a load-balanced request only if it has capacity, and no member that stays can take it. To keep
+the order, it first gets the messages of the same sender that such a request is waiting behind.
 
 The first request waits for half of its remaining time, because its delivery could prolong a stream that is about to
 end. The subscriber then gets one message, and more as it acknowledges them, because they may be waiting behind the
@@ -17,7 +18,7 @@ Of the other messages:
 """
 
 import math
-from collections.abc import Callable, Container, Iterable
+from collections.abc import Callable, Container, Hashable, Iterable
 from typing import NamedTuple
 
 from forebay.pb.router.v1 import router_pb2 as pb
@@ -27,8 +28,8 @@ from forebay.protocols.router.endpoint.thread import Thread
 from forebay.protocols.router.endpoint.thread_state import DRAINING, LEAVING, MOVING
 from forebay.protocols.router.flags import MULTICAST, RETRANSMITTED, SENT_ONCE
 from forebay.protocols.router.message import Message
-from forebay.protocols.router.receipts import receipt_for
 from forebay.protocols.router.skal import DROP_DISCONNECTED
+from forebay.router.gateway.left_messages import LeftMessages, stream_of
 from forebay.router.gateway.unacknowledged import UnacknowledgedDeliveries
 from forebay.runtime.clock import Clock
 
@@ -75,8 +76,9 @@ class Move:
         self._last_earlier_id = deliveries.last_id
         self._acknowledged = 0
         """Number of the later deliveries that have been acknowledged."""
-        self._left_from: dict[tuple[str, int], int] = {}
-        """By sender and incarnation: the number from which messages are left for the next subscription."""
+        self._left = LeftMessages(thread.settlements)
+        self._deadlines_behind: dict[Hashable, float] = {}
+        """By `_line_of`: the deadline of a request that cannot wait, and has yet to reach the front of that line."""
         self._returned: set[tuple[str, str]] = set()
         """The senders and names of the jobs that wait for the next subscription."""
         self._unserved: set[tuple[str, str]] = set()
@@ -115,6 +117,11 @@ class Move:
             return self._skips_job(message)
         return self._skips_direct(message)
 
+    def note_delivery(self, message: Message) -> None:
+        """Record that the subscriber gets a message. After the request, the rest of its line can wait again."""
+        if self._is_too_soon(message.head.deadline or math.inf):
+            self._deadlines_behind.pop(self._line_of(message), None)
+
     def holds(self, message: Message) -> bool:
         """Return whether a message that is not skipped has to wait, in case the stream ends in time for it."""
         if not (self._cannot_wait(message) and self._can_leave(message)):
@@ -130,16 +137,14 @@ class Move:
 
     def _limit_hold(self, waiting: Iterable[Message]) -> None:
         """Let no request wait for more than half of its remaining time."""
-        deadline = min((each.head.deadline for each in waiting if each.head.deadline), default=math.inf)
+        self._limit_hold_for(min(map(self._deadline_of, waiting), default=math.inf))
+
+    def _limit_hold_for(self, deadline: float) -> None:
         self._hold_ends = min(self._hold_ends, (self._clock.monotonic() + deadline) / 2)
 
     def gaps(self) -> list[pb.Receipt]:
-        """Return receipts that ask for the messages that were left. Their senders would wait for many seconds."""
-        parcels = (
-            pb.Parcel(sender=sender, recipient=self._thread.address, incarnation=incarnation, first=first, count=1)
-            for (sender, incarnation), first in self._left_from.items()
-        )
-        return [receipt_for(parcel, pb.OUTCOME_GAP) for parcel in parcels]
+        """Return receipts that ask for the messages that were left."""
+        return self._left.gaps(self._thread.address)
 
     def _skips_broadcast(self) -> bool:
         if self._thread.state is MOVING:
@@ -164,22 +169,42 @@ class Move:
         jobs = probe.sender, probe.probe_name
         if probe.flags & RETRANSMITTED and self._stop.has_staying_member(group):
             self._unserved.add(jobs)  # Only the members know their filters, and none has answered.
-        return jobs in self._returned or self._is_subscriber_full() or self._has_other_member(group, *jobs)
+        if self._has_other_member(group, *jobs):
+            return True
+        if probe.timeout_ms:
+            self._note_waiting_request(jobs, self._clock.monotonic() + probe.timeout_ms / 1000)
+            probe.timeout_ms = 0  # It is outdated when a deferred probe is looked at again.
+        return jobs in self._returned or self._is_subscriber_full()
+
+    def _note_waiting_request(self, jobs: tuple[str, str], deadline: float) -> None:
+        if not self._is_too_soon(deadline):
+            return
+        self._deadlines_behind[jobs] = deadline
+        self._returned.discard(jobs)
+        if self._hold_ends < math.inf:
+            self._limit_hold_for(deadline)
 
     def _has_other_member(self, group: str, sender: str, name: str) -> bool:
         return (sender, name) not in self._unserved and self._stop.has_staying_member(group)
 
     def _skips_direct(self, message: Message) -> bool:
-        head, settlements = message.head, self._thread.settlements
         if not self._is_retransmitted_later(message):
             return False
-        stream = head.sender, head.incarnation
-        if message.sequence < self._left_from.get(stream, math.inf):
-            if not settlements.begins_parcel(message) or self._cannot_wait(message):
+        if not self._left.precede(message):
+            if not self._thread.settlements.begins_parcel(message) or self._cannot_wait(message):
                 return False
-            self._left_from[stream] = message.sequence
-        settlements.leave_with_sender(message)
+        elif self._cannot_wait(message) and self._queue_behind_left(message):
+            return True
+        self._left.add(message)
         return True
+
+    def _queue_behind_left(self, request: Message) -> bool:
+        """Queue the messages that were left before a request, and then the request. Return False if that fails."""
+        stream = stream_of(request)
+        if earlier := self._left.take_back(stream):
+            self._deadlines_behind[stream] = request.head.deadline
+            self._thread.queue.put_back([*earlier, request])
+        return bool(earlier)
 
     def _is_retransmitted_later(self, direct: Message) -> bool:
         return self._is_named and not direct.head.flags & SENT_ONCE and direct.sender not in self._stop.senders
@@ -192,8 +217,23 @@ class Move:
         return self._is_retransmitted_later(message) and settlements.begins_parcel(message)
 
     def _cannot_wait(self, message: Message) -> bool:
+        """Return whether a message has to be delivered now, for its own sake or for that of a request behind it."""
+        return self._is_too_soon(self._deadline_of(message))
+
+    def _is_too_soon(self, deadline: float) -> bool:
         """Return whether a request would expire before the subscriber has returned, and can still be delivered."""
-        return self._thread.state is MOVING and 0 < message.head.deadline < self._stop.deadline + RETURN_SECONDS
+        return self._thread.state is MOVING and deadline < self._stop.deadline + RETURN_SECONDS
+
+    def _deadline_of(self, message: Message) -> float:
+        """Return the deadline of a message, or that of a request behind it if that is earlier and has not passed."""
+        deadline = message.head.deadline or math.inf
+        behind = self._deadlines_behind.get(self._line_of(message), 0)
+        return min(deadline, behind) if behind > self._clock.monotonic() else deadline
+
+    def _line_of(self, message: Message) -> Hashable:
+        """Return what a message has in common with those that cannot overtake it."""
+        is_job = self._thread.settlements.group_of(message)
+        return (message.sender, message.name) if is_job else stream_of(message)
 
     def _remaining(self) -> float:
         return self._stop.deadline - self._clock.monotonic()

@@ -99,6 +99,7 @@ class Subscriber:
         try:
             while not move.skips(message):
                 if not move.holds(message):
+                    move.note_delivery(message)
                     return True
                 self._held = [message]
                 self._capacity.clear()

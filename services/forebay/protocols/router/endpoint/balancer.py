@@ -12,6 +12,7 @@ the same idle member at once, so a member that was taken for idle may decline th
 """
 
 import asyncio
+import math
 import random
 from collections import OrderedDict
 from collections.abc import Container
@@ -28,7 +29,7 @@ from forebay.protocols.router.endpoint.settings import DEFAULT_PREFETCH, Process
 from forebay.protocols.router.events import Failure
 from forebay.protocols.router.flags import CONFIRM, MAY_DECLINE, MULTICAST, NOTIFY_DROP, RETRANSMITTED, SENT_ONCE
 from forebay.protocols.router.message import Fields, check_header, check_size
-from forebay.protocols.router.outbox import Outbox
+from forebay.protocols.router.outbox import Outbox, timeout_ms
 from forebay.protocols.router.receipts import failure_of
 from forebay.protocols.router.skal import (
     BUSY,
@@ -39,6 +40,7 @@ from forebay.protocols.router.skal import (
     DROP_SHUTDOWN,
     OUTCOME_UNKNOWN,
 )
+from forebay.runtime.clock import Clock
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -114,9 +116,10 @@ class Balancer:
     awaits_handler = True
 
     def __init__(
-        self, probe: pb.Parcel, pool: OutboxPool, outgoing: RequestBuffer, settings: ProcessSettings, now: float
+        self, probe: pb.Parcel, pool: OutboxPool, outgoing: RequestBuffer, settings: ProcessSettings, clock: Clock
     ) -> None:
         """`probe` gives the sender, the group, the incarnation and the message name."""
+        now = clock.monotonic()
         self.recipient = probe.recipient
         self.incarnation = probe.incarnation
         self.next = 1
@@ -135,6 +138,7 @@ class Balancer:
         self._probe = probe
         self._name = probe.probe_name
         self._pool = pool
+        self._clock = clock
         self._outgoing = outgoing
         self._settings = settings
         self._backlog: OrderedDict[int, Job] = OrderedDict()
@@ -144,6 +148,8 @@ class Balancer:
         self._now = now
         self._probed = now
         self._probing = False
+        self._probed_deadline = math.inf
+        """The deadline that the latest probe has told the members of."""
         self._last_served = now
         """Time at which there last was a member or no need for one, or a probe could still be on its way."""
         self._reached = False
@@ -194,6 +200,8 @@ class Balancer:
         self.nbytes += size
         self.used = self._now
         self._probe.ttl = ttl
+        if self._probing and 0 < deadline < self._probed_deadline and not self._has_members():
+            self._outgoing.probe(self._member_probe())
         self._dispatch()
 
     def withdraw(self, sequence: int) -> None:
@@ -309,9 +317,18 @@ class Balancer:
         self.full = self._settings.outbox.is_full(len(backlog), self.nbytes, was_full=self.full)
         self.on_progress()
 
-    def _send_probe(self) -> None:
+    def _member_probe(self) -> pb.Parcel:
+        """Return a probe for members. Without any, it tells one that is stopping whether a request cannot wait."""
         probe = pb.Parcel(first=self.next, flags=MULTICAST | NOTIFY_DROP)
         probe.MergeFrom(self._probe)
+        waiting = () if self._has_members() else self._backlog.values()
+        self._probed_deadline = min((job.deadline for job in waiting if job.deadline), default=math.inf)
+        if self._probed_deadline < math.inf:
+            probe.timeout_ms = timeout_ms(self._probed_deadline, self._clock.monotonic())
+        return probe
+
+    def _send_probe(self) -> None:
+        probe = self._member_probe()
         if self._probing and not self._has_members():
             probe.flags |= RETRANSMITTED  # Nobody has answered, so a member that is stopping should.
         self._outgoing.probe(probe)

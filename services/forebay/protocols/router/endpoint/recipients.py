@@ -171,7 +171,7 @@ class RecipientTable:
             probe = pb.Parcel(
                 sender=thread.address, recipient=group, incarnation=self._next_incarnation(), probe_name=name
             )
-            balancer = Balancer(probe, self, process.outgoing, process.settings, process.now)
+            balancer = Balancer(probe, self, process.outgoing, process.settings, process.clock)
             balancer.on_progress = partial(thread.gate.received, balancer)
             balancer.on_request_handled = self._requests.expect
             if thread.ending:

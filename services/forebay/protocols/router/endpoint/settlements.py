@@ -124,10 +124,6 @@ class Settlements:
         is_remote = isinstance(settle, partial) and settle.func == self._settled
         return cast("partial[None]", settle).args[0] if is_remote else None
 
-    def leave_with_sender(self, message: Message) -> None:
-        """Never answer a message whose receipt is withheld, so that the next thread of this name gets it."""
-        self.open.pop(message, None)
-
     def withholds(self, parcel: pb.Parcel) -> bool:
         """Return whether the receipt of a parcel has to wait."""
         return self.manual and parcel.first in self._streams.get((parcel.sender, parcel.incarnation), ())
