@@ -186,9 +186,11 @@ class Switch:
 
     def _is_for_former_member(self, name: str, parcel: pb.Parcel) -> bool:
         """Return whether a load-balanced parcel should go to another member, instead of waiting for an unknown one."""
-        if parcel.flags & RETRANSMITTED or self.unknown_recipients.expects(name):
+        if parcel.flags & RETRANSMITTED:
             return False
-        return bool(self.groups.outlets(parcel.group))
+        if parcel.group in self.awaited_groups:
+            return True  # It could be lost with this router, and the subscriber would refuse its retransmission.
+        return not self.unknown_recipients.expects(name) and bool(self.groups.outlets(parcel.group))
 
     def _hold_or_drop(self, name: str, parcel: pb.Parcel) -> None:
         if self.unknown_recipients.hold(name, parcel):

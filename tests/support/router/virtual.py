@@ -187,13 +187,16 @@ class Worker:
     """A caller of `Subscribe` that subscribes at the next router when its stream fails.
 
     `seconds` gives the time that it needs for a message of each name. It acknowledges none with another name.
+    It waits `pause` seconds before it subscribes again.
     """
 
-    def __init__(self, routers, seconds, *, is_sequential=False, **subscription):
+    def __init__(self, routers, seconds, *, is_sequential=False, pause=0, **subscription):
         self.received, self.handled, self.responses = [], [], []
         """The first two have the messages."""
+        self.rejected = set()
+        """The names of the messages that it rejects."""
         self.router = self.call = None
-        self._seconds = seconds
+        self._seconds, self._pause = seconds, pause
         self._turn = asyncio.Semaphore(1 if is_sequential else 10_000)
         self._start = pb.SubscribeRequest(start=pb.Subscription(**subscription))
         self.running = asyncio.create_task(self._run(routers))
@@ -201,6 +204,10 @@ class Worker:
     @property
     def names(self):
         return [message.name for message in self.received]
+
+    @property
+    def deliveries(self):
+        return [delivery for response in self.responses for delivery in response.deliveries]
 
     async def _run(self, routers):
         for router in routers:
@@ -218,12 +225,15 @@ class Worker:
             finally:
                 for job in jobs:
                     job.cancel()
+            await asyncio.sleep(self._pause)
 
     async def _work(self, call, delivery):
         async with self._turn:
             await asyncio.sleep(self._seconds.get(delivery.message.name, 10 * LIMIT))
         self.handled.append(delivery.message)
-        await call.write(pb.SubscribeRequest(acks=[pb.Ack(id=delivery.id, reply=pb.Message(name="done"))]))
+        rejection = "invalid" if delivery.message.name in self.rejected else ""
+        ack = pb.Ack(id=delivery.id, reply=pb.Message(name="done"), rejection=rejection)
+        await call.write(pb.SubscribeRequest(acks=[ack]))
 
     async def drain(self):
         await self.call.write(pb.SubscribeRequest(drain=True))

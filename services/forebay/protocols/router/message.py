@@ -53,6 +53,8 @@ class Header(NamedTuple):
     flags: int
     deadline: float = 0.0
     """Monotonic time at which the sender of a request stops waiting for the reply; 0 for never."""
+    is_in_doubt: bool = False
+    """Whether an earlier `Subscribe` stream of the recipient's name may have received the messages."""
 
 
 class Message:

@@ -3,7 +3,7 @@
 from collections import deque
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
-from itertools import takewhile
+from itertools import groupby, pairwise, takewhile
 from math import ceil
 from typing import TYPE_CHECKING
 
@@ -60,7 +60,7 @@ def timeout_ms(deadline: float, now: float) -> int:
 class Chunk:
     """Consecutive messages that are sent as one parcel."""
 
-    __slots__ = ("count", "deadline", "first", "flags", "messages", "sent", "ttl")
+    __slots__ = ("count", "deadline", "first", "flags", "member", "messages", "sent", "settled", "settled_from", "ttl")
 
     def __init__(self, first: int, count: int, ttl: int, flags: int, messages: bytes, deadline: float = 0.0) -> None:
         self.deadline = deadline
@@ -71,6 +71,20 @@ class Chunk:
         self.messages = messages
         self.sent: float | None = None
         """Monotonic time of the last transmission; None while the chunk is queued."""
+        self.member = 0
+        """`Outbox.member` at the first transmission."""
+        self.settled: set[int] | None = None
+        """The sequence numbers that have had partial receipts."""
+        self.settled_from = 0
+        """The end of the previous unacknowledged chunk, when a retransmission was last queued."""
+
+    def unsettled(self) -> list[range]:
+        """Return the sequence numbers that have had no partial receipt."""
+        sequences = range(self.first, self.first + self.count)
+        if not self.settled:
+            return [sequences]
+        runs = (list(run) for is_settled, run in groupby(sequences, self.settled.__contains__) if not is_settled)
+        return [range(run[0], run[-1] + 1) for run in runs]
 
 
 class Outbox:
@@ -104,6 +118,8 @@ class Outbox:
         self.confirmations = Confirmations()
         self.recipient_load = 0
         """The unhandled messages that a member of a group last reported."""
+        self.member = 0
+        """The incarnation of the thread that last answered a probe of the group under the recipient's name."""
         self._group = group
         self._deadline = self._first_deadline = 0.0
         """The latest deadline in the open chunk, and that of its first message."""
@@ -234,7 +250,7 @@ class Outbox:
             if was_full and not self.full:
                 self.on_reopened(self)
         if end > self.transmitted:
-            self.transmitted = end
+            self.transmitted, chunk.member = end, self.member
         else:
             self.retransmitted = max(self.retransmitted, end)
             flags |= RETRANSMITTED
@@ -253,7 +269,23 @@ class Outbox:
             parcel.group = self._group
         if chunk.deadline:
             parcel.timeout_ms = timeout_ms(chunk.deadline, now)
+        if chunk.count > 1 and not flags & SENT_ONCE:
+            parcel.partial_receipts = True
+        if flags & RETRANSMITTED:
+            parcel.member, parcel.settled_from = chunk.member, chunk.settled_from
+            parcel.settled.extend(chunk.settled or ())
         return parcel
+
+    def settle_part(self, chunk_first: int, first: int, count: int) -> Chunk | None:
+        """Record a partial receipt, and return a chunk without contents for the messages that it is the first for."""
+        if (chunk := self._unresolved.get(chunk_first)) is None:
+            return None
+        sequences = range(max(first, chunk.first), min(first + count, chunk.first + chunk.count))
+        part = Chunk(sequences.start, len(sequences), chunk.ttl, chunk.flags, b"")
+        settled = chunk.settled = chunk.settled or set()
+        part.settled = settled.intersection(sequences)
+        settled.update(sequences)
+        return part
 
     def resolve(self, first: int, count: int) -> list[Chunk]:
         """Remove and return the chunks that a receipt covers in whole or in part."""
@@ -353,6 +385,9 @@ class Outbox:
         sent = [chunk for chunk in chunks if chunk.sent is not None]
         for chunk in sent:
             chunk.sent = None
+        # A successor of the recipient must not wait for the chunks in between, which only its predecessor has got.
+        for previous, chunk in pairwise(self._unresolved.values() if sent else ()):
+            chunk.settled_from = previous.first + previous.count
         self._queue = deque(sorted([*self._queue, *sent], key=lambda chunk: chunk.first))
 
     def abandon(self) -> Iterator[Chunk]:

@@ -1,11 +1,12 @@
 """Duplicate and gap detection at the recipient, so that each message is delivered once and in order."""
 
+import math
 from collections import OrderedDict
 from enum import Enum
 from typing import NamedTuple
 
 from forebay.pb.router.v1 import router_pb2 as pb
-from forebay.protocols.router.flags import OUT_OF_ORDER_OK
+from forebay.protocols.router.flags import OUT_OF_ORDER_OK, RETRANSMITTED
 
 MAX_SOURCES = 65_536
 """Sender streams to track. The least recently active is evicted first."""
@@ -41,12 +42,14 @@ _DUPLICATE = Decision(Disposition.DUPLICATE)
 class SenderSequence:
     """The sequence numbers that one recipient has received from one incarnation of a sender."""
 
-    __slots__ = ("_early", "expected", "start")
+    __slots__ = ("_early", "expected", "first_original", "start")
 
     def __init__(self, expected: int) -> None:
         self.start = expected
         self.expected = expected
         """Lowest sequence number that is still outstanding."""
+        self.first_original = 0
+        """The number of the first message that arrived as a first transmission, or 0."""
         self._early: dict[int, int] = {}
         """Runs accepted out of order, from first sequence number to exclusive end."""
 
@@ -101,12 +104,21 @@ class SequenceTracker:
         first, floor = parcel.first, parcel.floor
         if source := self._sources.get(key):
             self._sources.move_to_end(key)
-            if source.follow(first, parcel.count):
-                return _TAKE_ALL
         else:
             # Lower numbers were dropped, or received by an earlier thread of the same name.
             source = self._open(key, min(floor, first))
+        if not source.first_original and parcel.count and not parcel.flags & RETRANSMITTED:
+            source.first_original = first
+        if source.follow(first, parcel.count):
+            return _TAKE_ALL
+        if 0 < parcel.settled_from <= max(source.expected, floor):
+            floor = first
         return source.check(first, parcel.count, floor, any_order=parcel.flags & OUT_OF_ORDER_OK != 0)
+
+    def may_have_reached_predecessor(self, copy: pb.Parcel) -> bool:
+        """Return whether a checked retransmission was first sent before anything that the present recipient has got."""
+        source = self._sources[copy.sender, copy.incarnation, copy.recipient]
+        return copy.first < (source.first_original or math.inf)
 
     def first_received(self, probe: pb.Parcel) -> int:
         """Return the number from which the present recipient has received the messages of a probe's sender."""

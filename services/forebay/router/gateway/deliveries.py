@@ -25,5 +25,10 @@ def build_response(first_id: int, messages: Sequence[tuple[Header, bytes]]) -> p
 
 @lru_cache(maxsize=256)
 def _envelope(head: Header) -> bytes:
-    shared = pb.Delivery(sender=head.sender, recipient=head.recipient, wants_reply=bool(head.flags & REQUEST))
+    shared = pb.Delivery(
+        sender=head.sender,
+        recipient=head.recipient,
+        wants_reply=bool(head.flags & REQUEST),
+        redelivered=head.is_in_doubt,
+    )
     return shared.SerializeToString()

@@ -125,6 +125,7 @@ class Gateway:
         settings = self._switch.settings
         check_subscription(start, settings.max_groups)
         process = EmbeddedProcess("rpc-subscriber", self._processes, principals, self._switch.clock)
+        process.incoming.subscription = start
         subscriber = Subscriber(start, process.outgoing, process.transport.has_backlog, self._switch.clock)
         self._subscribers[subscriber] = process.transport.outlet
         try:

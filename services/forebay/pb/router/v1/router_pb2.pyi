@@ -236,21 +236,23 @@ class SubscribeResponse(_message.Message):
     def __init__(self, address: _Optional[str] = ..., deliveries: _Optional[_Iterable[_Union[Delivery, _Mapping]]] = ..., stopping: _Optional[bool] = ...) -> None: ...
 
 class Delivery(_message.Message):
-    __slots__ = ("id", "sender", "recipient", "message", "wants_reply")
+    __slots__ = ("id", "sender", "recipient", "message", "wants_reply", "redelivered")
     ID_FIELD_NUMBER: _ClassVar[int]
     SENDER_FIELD_NUMBER: _ClassVar[int]
     RECIPIENT_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     WANTS_REPLY_FIELD_NUMBER: _ClassVar[int]
+    REDELIVERED_FIELD_NUMBER: _ClassVar[int]
     id: int
     sender: str
     recipient: str
     message: Message
     wants_reply: bool
-    def __init__(self, id: _Optional[int] = ..., sender: _Optional[str] = ..., recipient: _Optional[str] = ..., message: _Optional[_Union[Message, _Mapping]] = ..., wants_reply: _Optional[bool] = ...) -> None: ...
+    redelivered: bool
+    def __init__(self, id: _Optional[int] = ..., sender: _Optional[str] = ..., recipient: _Optional[str] = ..., message: _Optional[_Union[Message, _Mapping]] = ..., wants_reply: _Optional[bool] = ..., redelivered: _Optional[bool] = ...) -> None: ...
 
 class Parcel(_message.Message):
-    __slots__ = ("sender", "recipient", "incarnation", "first", "count", "floor", "ttl", "flags", "messages", "group", "probe_name", "timeout_ms", "queued_ms", "held_for", "except_threads", "held_ticket")
+    __slots__ = ("sender", "recipient", "incarnation", "first", "count", "floor", "ttl", "flags", "messages", "group", "probe_name", "timeout_ms", "queued_ms", "held_for", "except_threads", "held_ticket", "partial_receipts", "settled", "member", "settled_from")
     SENDER_FIELD_NUMBER: _ClassVar[int]
     RECIPIENT_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
@@ -267,6 +269,10 @@ class Parcel(_message.Message):
     HELD_FOR_FIELD_NUMBER: _ClassVar[int]
     EXCEPT_THREADS_FIELD_NUMBER: _ClassVar[int]
     HELD_TICKET_FIELD_NUMBER: _ClassVar[int]
+    PARTIAL_RECEIPTS_FIELD_NUMBER: _ClassVar[int]
+    SETTLED_FIELD_NUMBER: _ClassVar[int]
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    SETTLED_FROM_FIELD_NUMBER: _ClassVar[int]
     sender: str
     recipient: str
     incarnation: int
@@ -283,7 +289,11 @@ class Parcel(_message.Message):
     held_for: str
     except_threads: _containers.RepeatedScalarFieldContainer[str]
     held_ticket: int
-    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., floor: _Optional[int] = ..., ttl: _Optional[int] = ..., flags: _Optional[int] = ..., messages: _Optional[bytes] = ..., group: _Optional[str] = ..., probe_name: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., queued_ms: _Optional[int] = ..., held_for: _Optional[str] = ..., except_threads: _Optional[_Iterable[str]] = ..., held_ticket: _Optional[int] = ...) -> None: ...
+    partial_receipts: bool
+    settled: _containers.RepeatedScalarFieldContainer[int]
+    member: int
+    settled_from: int
+    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., floor: _Optional[int] = ..., ttl: _Optional[int] = ..., flags: _Optional[int] = ..., messages: _Optional[bytes] = ..., group: _Optional[str] = ..., probe_name: _Optional[str] = ..., timeout_ms: _Optional[int] = ..., queued_ms: _Optional[int] = ..., held_for: _Optional[str] = ..., except_threads: _Optional[_Iterable[str]] = ..., held_ticket: _Optional[int] = ..., partial_receipts: _Optional[bool] = ..., settled: _Optional[_Iterable[int]] = ..., member: _Optional[int] = ..., settled_from: _Optional[int] = ...) -> None: ...
 
 class WaitProbe(_message.Message):
     __slots__ = ("origin", "wait", "has_producer", "awaits_handler", "fill", "round", "awaiting_fill")
@@ -320,7 +330,7 @@ class Signal(_message.Message):
     def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., kind: _Optional[_Union[SignalKind, str]] = ..., ttl: _Optional[int] = ..., probe: _Optional[_Union[WaitProbe, _Mapping]] = ..., stalled_seconds: _Optional[float] = ...) -> None: ...
 
 class Receipt(_message.Message):
-    __slots__ = ("sender", "recipient", "incarnation", "first", "count", "outcome", "flags", "extra", "ttl", "notice", "load", "prefetch", "concurrent")
+    __slots__ = ("sender", "recipient", "incarnation", "first", "count", "outcome", "flags", "extra", "ttl", "notice", "load", "prefetch", "concurrent", "member", "part_of")
     SENDER_FIELD_NUMBER: _ClassVar[int]
     RECIPIENT_FIELD_NUMBER: _ClassVar[int]
     INCARNATION_FIELD_NUMBER: _ClassVar[int]
@@ -334,6 +344,8 @@ class Receipt(_message.Message):
     LOAD_FIELD_NUMBER: _ClassVar[int]
     PREFETCH_FIELD_NUMBER: _ClassVar[int]
     CONCURRENT_FIELD_NUMBER: _ClassVar[int]
+    MEMBER_FIELD_NUMBER: _ClassVar[int]
+    PART_OF_FIELD_NUMBER: _ClassVar[int]
     sender: str
     recipient: str
     incarnation: int
@@ -347,7 +359,9 @@ class Receipt(_message.Message):
     load: int
     prefetch: int
     concurrent: bool
-    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., flags: _Optional[int] = ..., extra: _Optional[str] = ..., ttl: _Optional[int] = ..., notice: _Optional[str] = ..., load: _Optional[int] = ..., prefetch: _Optional[int] = ..., concurrent: _Optional[bool] = ...) -> None: ...
+    member: int
+    part_of: int
+    def __init__(self, sender: _Optional[str] = ..., recipient: _Optional[str] = ..., incarnation: _Optional[int] = ..., first: _Optional[int] = ..., count: _Optional[int] = ..., outcome: _Optional[_Union[Outcome, str]] = ..., flags: _Optional[int] = ..., extra: _Optional[str] = ..., ttl: _Optional[int] = ..., notice: _Optional[str] = ..., load: _Optional[int] = ..., prefetch: _Optional[int] = ..., concurrent: _Optional[bool] = ..., member: _Optional[int] = ..., part_of: _Optional[int] = ...) -> None: ...
 
 class Obituary(_message.Message):
     __slots__ = ("id", "process", "threads", "reason", "late", "since_ms", "age_ms")

@@ -122,6 +122,10 @@ class RouterServiceServicer:
         Repeat: safe, but a `name` fails with ALREADY_EXISTS until the router has seen the earlier stream end.
         Deadline: ends the thread, so set none. Unacknowledged deliveries are not sent again: their senders learn that the
         outcome is unknown.
+
+        If the router crashes, a delivery whose acknowledgement has not reached its sender is in doubt. A load-balanced one
+        is never sent again, and its sender learns that the outcome is unknown. One to `name` can come again on the next
+        stream of that name, and then has `redelivered`.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -8,6 +8,7 @@ the same idle member at once, so a member that was taken for idle may decline th
 
 - A member is gone before it has started a message: another member gets the message.
 - A member crashes: its messages are not sent again, because they may have been handled.
+- A subscriber's router crashes: likewise. Its next stream refuses the retransmissions.
 - A member declines: the message goes to another, so later messages can overtake it.
 """
 
@@ -229,6 +230,7 @@ class Balancer:
             member = self._members[address] = _Member(outbox, random.random())  # noqa: S311 only spreads senders
         member.active, member.can_decline = True, bool(answer.prefetch)
         member.prefetch = answer.prefetch or DEFAULT_PREFETCH
+        member.outbox.member = answer.member
         if answer.concurrent:
             member.allowance = self._settings.prefetch
         member.report(answer.load, self._now)

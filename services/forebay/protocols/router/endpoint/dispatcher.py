@@ -36,6 +36,7 @@ from forebay.protocols.router.skal import (
 from forebay.util.library_log import LibraryLogger
 
 MAX_RECEIPT_COUNT = 2**32 - 1
+_IN_DOUBT = Failure(OUTCOME_UNKNOWN, "the subscriber may have received this message before its router failed")
 
 log = LibraryLogger(__name__)
 
@@ -55,6 +56,8 @@ class InboundDispatcher:
         self.broadcasts = BroadcastFlow(process.outgoing)
         self.gaps = BroadcastGaps()
         self.wait_probes = WaitProbes(process)
+        self.subscription: pb.Subscription | None = None
+        """Set if the process serves a `Subscribe` stream, whose caller outlives the record of what it has received."""
         self._process = process
         self._sequences = SequenceTracker()
         self._overflowing: set[Thread] = set()
@@ -141,16 +144,44 @@ class InboundDispatcher:
             return
         if disposition is Disposition.TAKE or settlements.member.takes_after_all(parcel):
             del messages[:skip]
-            if (flags & CONFIRM or settlements.manual) and not flags & REPLY:
-                settlements.track(parcel, messages)
-            if thread.state is FINISHING:
-                thread.note_upstream(messages, self._upstream_of(parcel, thread))
-            if thread.deliver(messages, parcel.sender, flags, len(parcel.messages)):
-                process.outgoing.signal(thread.address, parcel.sender, pb.SIGNAL_KIND_XOFF)
+            if flags & RETRANSMITTED:
+                self._take_copy(parcel, messages, thread)
+            else:
+                self._take(parcel, messages, thread)
         if flags & RETRANSMITTED:
             settlements.note_retransmission(parcel)
         if not (settlements.manual and settlements.withholds(parcel)):
             process.outgoing.received(parcel)
+
+    def _take(self, parcel: pb.Parcel, messages: list[Message], thread: Thread) -> None:
+        flags, settlements = parcel.flags, thread.settlements
+        if (flags & CONFIRM or settlements.manual) and not flags & REPLY:
+            settlements.track(parcel, messages, reports_parts=self.subscription is not None and parcel.partial_receipts)
+        if thread.state is FINISHING:
+            thread.note_upstream(messages, self._upstream_of(parcel, thread))
+        if thread.deliver(messages, parcel.sender, flags, len(parcel.messages)):
+            self._process.outgoing.signal(thread.address, parcel.sender, pb.SIGNAL_KIND_XOFF)
+
+    def _take_copy(self, copy: pb.Parcel, messages: list[Message], thread: Thread) -> None:
+        """Take what an earlier thread has not settled. If it may have got them, mark the messages, or refuse jobs."""
+        settled = set(copy.settled)
+        messages = [message for message in messages if message.sequence not in settled]
+        if not messages:
+            return
+        if self._is_in_doubt(copy, thread):
+            if copy.group:
+                for message in messages:
+                    self._process.outgoing.settled(message, _IN_DOUBT, thread.load)
+                return
+            head = messages[0].head._replace(is_in_doubt=True)
+            for message in messages:
+                message.head = head
+        self._take(copy, messages, thread)
+
+    def _is_in_doubt(self, copy: pb.Parcel, thread: Thread) -> bool:
+        if not (self.subscription and self.subscription.name) or copy.member == thread.incarnation:
+            return False
+        return self._sequences.may_have_reached_predecessor(copy)
 
     def _declines(self, parcel: pb.Parcel, thread: Thread) -> bool:
         """Return whether a member leaves a message to another, and if so, tell its sender."""
@@ -281,7 +312,7 @@ class InboundDispatcher:
             member.defer(probe, partial(self._answer_as_member, probe, thread))
         else:
             receipt = receipt_for(probe, pb.OUTCOME_MEMBER)
-            receipt.recipient, receipt.load = thread.address, thread.load
+            receipt.recipient, receipt.member, receipt.load = thread.address, thread.incarnation, thread.load
             receipt.prefetch, receipt.concurrent = min(member.prefetch, MAX_RECEIPT_COUNT), member.concurrent
             self._process.outgoing.receipt(receipt)
 
@@ -328,7 +359,8 @@ class InboundDispatcher:
                 if receipt.outcome == pb.OUTCOME_GAP:
                     outbox.gap(receipt.first, self._process.clock.monotonic())
                 elif receipt.count:
-                    self._resolve(receipt, outbox, thread)
+                    resolve = self._resolve_part if receipt.part_of else self._resolve
+                    resolve(receipt, outbox, thread)
                 elif not receipt.flags & CONFIRM:
                     outbox.probe_answered(receipt.first)
                 elif receipt.outcome != pb.OUTCOME_RECEIVED:
@@ -341,6 +373,14 @@ class InboundDispatcher:
     def _request_probe_answered(self, receipt: pb.Receipt) -> None:
         if receipt.outcome == pb.OUTCOME_NO_RECIPIENT and (sender := self._process.local(receipt.sender)):
             sender.recipient_ended(receipt)
+
+    def _resolve_part(self, receipt: pb.Receipt, outbox: Outbox, thread: OutcomeReporter) -> None:
+        if (part := outbox.settle_part(receipt.part_of, receipt.first, receipt.count)) is None:
+            return
+        if receipt.outcome == pb.OUTCOME_RECEIVED:
+            outbox.confirmations.received(part.first, part.first + part.count)
+        else:
+            thread.report_dropped(outbox, [part], *failure_of(receipt))
 
     def _resolve(self, receipt: pb.Receipt, outbox: Outbox, thread: OutcomeReporter) -> None:
         first, outcome = receipt.first, receipt.outcome

@@ -22,13 +22,14 @@ class OutcomeReporter(Mailbox):
     """Passes the failures in a thread's outboxes on to its futures, requests and events."""
 
     def report_dropped(self, outbox: Outbox, chunks: list[Chunk], notice: str, extra: str) -> None:
-        """Report the failure of every message of the chunks. Internal."""
+        """Report the failure of every message of the chunks that has no outcome yet. Internal."""
         for chunk in chunks:
-            end = min(chunk.first + chunk.count, outbox.next)
-            # A drop is conclusive only if no other copy of the message can exist.
-            copied = chunk.first if chunk.flags & SENT_ONCE else max(chunk.first, min(end, outbox.retransmitted))
-            self._report(outbox, range(chunk.first, copied), chunk.flags, Failure(OUTCOME_UNKNOWN, extra))
-            self._report(outbox, range(copied, end), chunk.flags, Failure(notice, extra))
+            for run in chunk.unsettled():
+                first, end = run.start, min(run.stop, outbox.next)
+                # A drop is conclusive only if no other copy of the message can exist.
+                copied = first if chunk.flags & SENT_ONCE else max(first, min(end, outbox.retransmitted))
+                self._report(outbox, range(first, copied), chunk.flags, Failure(OUTCOME_UNKNOWN, extra))
+                self._report(outbox, range(copied, end), chunk.flags, Failure(notice, extra))
 
     given_up = report_dropped
 
@@ -50,7 +51,9 @@ class OutcomeReporter(Mailbox):
         flags = receipt.flags
         # Otherwise the messages already have their outcome, and this receipt concerns another copy.
         if chunks or flags & SENT_ONCE or (receipt.outcome == pb.OUTCOME_SHUTDOWN and not flags & RETRANSMITTED):
-            self.report_dropped(outbox, [Chunk(receipt.first, receipt.count, 0, flags, b"")], notice, receipt.extra)
+            dropped = Chunk(receipt.first, receipt.count, 0, flags, b"")
+            dropped.settled = {sequence for chunk in chunks for sequence in chunk.settled or ()}
+            self.report_dropped(outbox, [dropped], notice, receipt.extra)
 
     def abandon(self, outbox: Outbox, failure: Failure) -> None:
         """Give up all messages of an outbox. Those that were transmitted have an unknown outcome. Internal."""

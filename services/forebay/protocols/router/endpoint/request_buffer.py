@@ -62,6 +62,9 @@ class RequestBuffer:
         self._settled: pb.Receipt | None = None
         """The latest receipt of `settled`, which the next message may extend if it has `_settled_key`."""
         self._settled_key: object = None
+        self._part: pb.Receipt | None = None
+        """The latest pending receipt of `received_part`."""
+        self._part_parcel: pb.Parcel | None = None
         self._runs: dict[int, pb.Receipt] = {}
         """The latest RECEIVED receipt per incarnation, which consecutive parcels extend."""
         self._received = 0
@@ -171,15 +174,26 @@ class RequestBuffer:
         if self._received > MAX_UNACKNOWLEDGED or prompt:
             self.flush_receipts()
 
+    def received_part(self, parcel: pb.Parcel, sequence: int) -> None:
+        """Acknowledge one message of a parcel that has `partial_receipts`. Consecutive ones share one receipt."""
+        part = self._part
+        if part is not None and self._part_parcel is parcel and part.first + part.count == sequence:
+            part.count += 1
+            return
+        part = receipt_for(parcel, pb.OUTCOME_RECEIVED)
+        part.first, part.count, part.part_of = sequence, 1, parcel.first
+        self._part, self._part_parcel = part, parcel
+        self.receipt(part)
+
     def receipt(self, receipt: pb.Receipt) -> None:
         """Queue a receipt, to be sent immediately."""
         self._receipts.append(receipt)
         self.flush_receipts()
 
-    def settled(self, message: Message, failure: Failure | None, load: int = 0) -> None:
+    def settled(self, message: Message, failure: Failure | None, load: int = 0, part_of: int = 0) -> None:
         """Report the outcome of a message that was received earlier. Consecutive equal outcomes share one receipt.
 
-        `load` is the number of messages that a member of a group has yet to handle.
+        `load` is the number of messages that a member of a group has yet to handle. See `Receipt.part_of`.
         """
         head = message.head
         outcome = pb.OUTCOME_SHUTDOWN if failure else pb.OUTCOME_HANDLED
@@ -188,7 +202,7 @@ class RequestBuffer:
             self._runs.pop(head.incarnation, None)
             if failure.notice != OUTCOME_UNKNOWN:  # the sender counts those
                 self.count(failure.notice, 1)
-        key = head.incarnation, head.sender, head.recipient, head.flags, failure
+        key = head.incarnation, head.sender, head.recipient, head.flags, failure, part_of
         last = self._receipts[-1] if self._receipts else None
         if last and last is self._settled and key == self._settled_key and last.first + last.count == message.sequence:
             last.count += 1
@@ -203,6 +217,7 @@ class RequestBuffer:
             outcome=outcome,
             flags=head.flags,
             load=load,
+            part_of=part_of,
             ttl=CONTROL_TTL,
         )
         if failure:
@@ -273,7 +288,7 @@ class RequestBuffer:
             freight.signals.extend(_take_some(self._signals))
         if self._receipts and self._due(now):
             freight.receipts.extend(_take_some(self._receipts))
-            self._runs, self._received = {}, 0
+            self._runs, self._received, self._part = {}, 0, None
             self._flush_requested, self._deferred_since = bool(self._receipts), None
 
     def _due(self, now: float) -> bool:

@@ -27,10 +27,12 @@ class _OpenParcel:
     unsettled: set[int]
     group: str
     """The group from which the sender chose this thread, if any."""
+    reports_parts: bool
+    """Whether each message gets a partial receipt as soon as it is settled."""
     may_have_copy: bool = False
     """Whether the sender has retransmitted since. It would then take a refusal for an unknown outcome."""
     failures: list[tuple[Message, Failure]] = field(default_factory=list)
-    """Held until the parcel is complete, because the sender takes any receipt as the end of the parcel."""
+    """Without `reports_parts`, they are held until the parcel is complete, because their receipts would end it."""
 
 
 class Settlements:
@@ -47,8 +49,8 @@ class Settlements:
         self._outgoing = outgoing
         self._streams: dict[StreamId, dict[int, _OpenParcel]] = {}
 
-    def track(self, parcel: pb.Parcel, messages: list[Message]) -> None:
-        """Record the messages of a parcel as unsettled."""
+    def track(self, parcel: pb.Parcel, messages: list[Message], *, reports_parts: bool = False) -> None:
+        """Record the messages of a parcel as unsettled. `reports_parts` needs the parcel's `partial_receipts`."""
         envelope = pb.Parcel(
             sender=parcel.sender,
             recipient=parcel.recipient,
@@ -57,7 +59,7 @@ class Settlements:
             count=parcel.count,
             flags=parcel.flags,
         )
-        opened = _OpenParcel(envelope, {message.sequence for message in messages}, parcel.group)
+        opened = _OpenParcel(envelope, {message.sequence for message in messages}, parcel.group, reports_parts)
         if opened.group and not self.open:
             self.member.started()
         self._streams.setdefault((parcel.sender, parcel.incarnation), {})[parcel.first] = opened
@@ -77,8 +79,12 @@ class Settlements:
             self._outgoing.settled(message, failure, len(self.open))
         elif message.head.flags & CONFIRM:
             self._outgoing.settled(message, failure)
+        elif failure and opened.reports_parts:
+            self._outgoing.settled(message, failure, part_of=opened.envelope.first)
         elif failure:
             opened.failures.append((message, failure))
+        elif opened.reports_parts and len(opened.unsettled) > 1:
+            self._outgoing.received_part(opened.envelope, message.sequence)
         opened.unsettled.discard(message.sequence)
         if opened.unsettled:
             return
