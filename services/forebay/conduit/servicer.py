@@ -196,6 +196,7 @@ class ConduitServicer(GeneratedServicer):
             absent_peer=audience.absent_peer,
             skipped=audience.skipped,
             isolated=audience.isolated,
+            suspended_peer=audience.suspended_peer,
             unreliable=not handle.settings.reliable,
         )
 
@@ -204,13 +205,22 @@ class ConduitServicer(GeneratedServicer):
         node, client = self._client(request.client, context)
         publisher = node.attachments.get(client, request.publisher, Publisher)
         position = request.position if request.HasField("position") else None
+        if request.suspended and position is None:
+            raise invalid_field("position", "is required with `suspended`: pass the position of the batch")
+        outcome = None
         with translate_errors("publisher"):
             try:
-                await self._unless_ending(publisher.drained(position))
+                if request.suspended:
+                    skip = request.suspended == pb.SUSPENDED_SKIP
+                    outcome = await self._unless_ending(publisher.outcome(request.position, skip_suspended=skip))
+                else:
+                    await self._unless_ending(publisher.drained(position))
             except UnknownPublisherError:
                 self._client(request.client, context)  # Raises the cause if the whole attachment has ended.
                 raise
         handle = publisher.handle
+        if outcome is not None:
+            return pb.DrainPublisherResponse(lost=handle.lost, discarded=handle.discarded, **outcome._asdict())
         taken = None if position is None else handle.taken_from(position)
         return pb.DrainPublisherResponse(lost=handle.lost, discarded=handle.discarded, taken=taken)
 

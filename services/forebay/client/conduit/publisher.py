@@ -8,7 +8,7 @@ from math import inf
 from typing import TYPE_CHECKING, Protocol
 
 from forebay.client.conduit.errors import ExpiredError, SpillFullError
-from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE, next_attempt_size
+from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE, describe_suspension, next_attempt_size
 from forebay.protocols.conduit.conduits.discards import Attempt
 from forebay.protocols.conduit.conduits.publisher import Congestion, waits_forever
 from forebay.protocols.conduit.errors import SettingError
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from forebay.client.conduit.gatherer import Gatherer
     from forebay.protocols.conduit.audience import Audience
     from forebay.protocols.conduit.conduits.publisher import Write
+    from forebay.protocols.conduit.participant import Participant
 
 WRITES_PER_YIELD = 64
 """Writes after which to yield to the event loop even if the window has space, so that receiving continues."""
@@ -37,6 +38,10 @@ class Writer(Protocol):
     """The node, as its publishers use it."""
 
     gatherer: Gatherer
+
+    @property
+    def participant(self) -> Participant:
+        """The protocol core."""
 
     def write(self, number: int, samples: Sequence[bytes]) -> Write:
         """Write samples and send the completed datagrams."""
@@ -66,10 +71,7 @@ class Writer(Protocol):
         """Return whether a publisher's samples are acknowledged."""
 
     async def settled(self, number: int, position: int | None = None) -> int:
-        """Wait until a publisher's samples are acknowledged or lost, and return how many it has lost so far."""
-
-    def taken_from(self, number: int, position: int) -> int:
-        """Return how many settled samples follow from a position before an unmatched one."""
+        """Wait until the connected peers have answered a publisher's samples, and return how many it has lost."""
 
     def gather(self, number: int, *, in_burst: bool) -> None:
         """Gather a publisher's next writes if they follow closely."""
@@ -170,7 +172,7 @@ class Publisher:
         self._unyielded_bytes = 0
         return True
 
-    async def deliver(self, samples: Sequence[bytes], *, durable: bool = False) -> int:
+    async def deliver(self, samples: Sequence[bytes], *, durable: bool = False, skip_suspended: bool = False) -> int:
         """Publish samples until a subscription has taken each into its queue. They may arrive more than once.
 
         This waits while there is an `obstacle`, and repeats the samples if their outcome is unknown, so limit it with
@@ -179,6 +181,8 @@ class Publisher:
         Args:
             samples: The payloads.
             durable: Whether a durable subscription must have stored them.
+            skip_suspended: Whether to stop waiting for a suspended peer once another subscription has the samples.
+                What that peer misses counts in `lost_samples`. A gateway is still awaited.
 
         Returns:
             The number of attempts, which is the most times that a sample can have arrived.
@@ -193,12 +197,12 @@ class Publisher:
         attempts, rest = 1, list(samples)
         size = len(rest)
         while rest:
-            lost = await self._writer.settled(self.number)
-            await self._until_deliverable(durable=durable)
+            lost, _ = await self._until_outcome(None, skip_suspended=skip_suspended)
+            await self._until_deliverable(durable=durable, skip_suspended=skip_suspended)
             write = await self._write(Attempt(rest[:size]))
-            accepted, taken = write.written + write.spilled, 0
-            if await self._writer.settled(self.number, write.position) == lost:
-                taken = min(accepted, self._writer.taken_from(self.number, write.position))
+            accepted = write.written + write.spilled
+            lost_now, taken = await self._until_outcome(write.position, skip_suspended=skip_suspended)
+            taken = min(accepted, taken) if skip_suspended or lost_now == lost else 0
             rest = rest[taken:]
             size = next_attempt_size(size, accepted, taken)
             if taken < accepted:
@@ -206,20 +210,36 @@ class Publisher:
                 await asyncio.sleep(POLL_INTERVAL)
         return attempts
 
-    def obstacle(self, *, durable: bool = False) -> str:
+    def obstacle(self, *, durable: bool = False, skip_suspended: bool = False) -> str:
         """Return why samples would not be delivered now, or "".
 
         Args:
             durable: Whether they need a durable subscription.
+            skip_suspended: See `deliver`.
         """
-        return self._writer.audience(self.number).obstacle(durable=durable)
+        return self._writer.audience(self.number).obstacle(durable=durable, skip_suspended=skip_suspended)
 
-    async def _until_deliverable(self, *, durable: bool) -> None:
+    async def _until_outcome(self, position: int | None, *, skip_suspended: bool) -> tuple[int, int]:
+        """Wait for the samples from a position, or for the latest one. Return the numbers of lost and taken samples."""
+        core, first, reported = self._writer.participant.node, position, b""
+        while True:
+            lost = await self._writer.settled(self.number, position)
+            if first is None:
+                first = core.publisher(self.number).position - 1
+            outcome = core.outcome(self.number, first, skip_suspended=skip_suspended)
+            if not outcome.waiting:
+                return lost, outcome.taken
+            if outcome.suspended_peer != reported:
+                reported = outcome.suspended_peer
+                log.warning("samples are waiting", reason=describe_suspension(reported, skip_suspended=skip_suspended))
+            await asyncio.sleep(POLL_INTERVAL)
+
+    async def _until_deliverable(self, *, durable: bool, skip_suspended: bool) -> None:
         await self._writer.discovered(self._congestion, self._deadline)
         reported = ""
-        while obstacle := self.obstacle(durable=durable):
+        while obstacle := self.obstacle(durable=durable, skip_suspended=skip_suspended):
             await asyncio.sleep(POLL_INTERVAL)
-            if obstacle != reported and obstacle == self.obstacle(durable=durable):
+            if obstacle != reported and obstacle == self.obstacle(durable=durable, skip_suspended=skip_suspended):
                 log.warning("samples are waiting", reason=obstacle)
                 reported = obstacle
 

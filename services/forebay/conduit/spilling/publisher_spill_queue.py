@@ -202,6 +202,10 @@ class PublisherSpillQueue:
         """Return what to wait for until the queue is settled."""
         return None if self.settled else Obstacle(self._settling)
 
+    def sending_obstacle(self) -> Obstacle | None:
+        """Return what to wait for until all queued samples are sent."""
+        return Obstacle(self._settling) if self.busy else None
+
     async def until_room(self) -> None:
         """Wait until `has_room` is true."""
         while not self.has_room:
@@ -249,8 +253,8 @@ class PublisherSpillQueue:
         try:
             await self._transfer(write=write)
         finally:
-            # The queue may have become settled, even if Redis then failed.
-            if self.settled:
+            # The queue may have become empty or settled, even if Redis then failed.
+            if not self.busy:
                 self._settling.wake()
         self._wake_on_acknowledgement()
 

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
     from forebay.conduit.spilling.publisher_spill_queue import PublisherHandle, PublisherSpillQueue
     from forebay.conduit.streams.sample_counters import SampleCounters
+    from forebay.protocols.conduit.attempt_outcome import AttemptOutcome
     from forebay.protocols.conduit.conduits.waiters import Obstacle
     from forebay.protocols.conduit.transport.discovery import Discovery
     from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
@@ -73,6 +74,23 @@ class Publisher:
         self._check_exists()
         receipt = self.handle.flush(position)
         await self._until_clear(receipt.obstacle)
+        await self._until_taken_locally()
+
+    async def outcome(self, position: int, *, skip_suspended: bool) -> AttemptOutcome:
+        """Like `drained`, without waiting for suspended peers. Return the outcome of the samples from `position`."""
+        if self._spill_queue:
+            await self._until_clear(self._spill_queue.sending_obstacle)
+        self._check_exists()
+        receipt = self.handle.flush(position)
+        while True:
+            await self._until_clear(receipt.connected_obstacle)
+            await self._until_taken_locally()
+            self._check_exists()
+            # A peer may have resumed meanwhile.
+            if not receipt.connected_obstacle():
+                return self._runtime.core.outcome(self.handle.number, position, skip_suspended=skip_suspended)
+
+    async def _until_taken_locally(self) -> None:
         await self._until_clear(lambda: self._runtime.core.local_obstacle(self.handle.settings.rid))
         await self._stored(self.handle.settings.rid)
 

@@ -22,17 +22,21 @@ class Audience(NamedTuple):
     durable: bool = False
     """Whether one is a durable subscription."""
     absent_peer: bytes = b""
-    """If none is, the ID of a peer that has declared one and not deleted it."""
+    """The ID of a peer whose durable subscription is expected but would miss the samples."""
     skipped: bool = False
     """Whether a subscriber would miss the samples although its session exists."""
     isolated: bool = False
     """Whether the node has configured peers or a multicast group, but is connected to no peer."""
+    suspended_peer: bytes = b""
+    """The ID of one of the skipped peers, if `skip_suspended` can do without all of them."""
 
-    def obstacle(self, *, durable: bool) -> str:
-        """Return why samples should wait, or "". With `durable`, they need a durable subscription."""
+    def obstacle(self, *, durable: bool, skip_suspended: bool = False) -> str:
+        """Return why samples should wait, or "". For the options, see `deliver`."""
         if self.absent_peer:
             return describe_absence(self.absent_peer)
-        if self.skipped:
+        if self.suspended_peer and not skip_suspended:
+            return describe_suspension(self.suspended_peer)
+        if self.skipped and not self.suspended_peer:
             return SKIPPED_PEER
         if durable and not self.durable:
             return NO_PEER.format("durable subscription") if self.isolated else NO_DURABLE
@@ -46,6 +50,17 @@ def next_attempt_size(size: int, accepted: int, taken: int) -> int:
     if not taken:
         return size
     return taken if taken < accepted else 2 * taken
+
+
+def describe_suspension(peer_id: bytes, *, skip_suspended: bool = False) -> str:
+    """Return the reason for waiting for a suspended peer, with the remedy."""
+    problem = f"peer {peer_id.hex()} is silent, and its session is suspended"
+    if skip_suspended:
+        return f"{problem}: it is a gateway or the only subscriber, so start it, or replace its subscription"
+    return (
+        f"{problem}: to continue once another subscription has the samples, use deliver(samples, skip_suspended=True) "
+        "or a Shovel's `skipSuspended: true`"
+    )
 
 
 def describe_absence(peer_id: bytes) -> str:

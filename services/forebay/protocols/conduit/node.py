@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Hashable, Iterator, Mapping, Sequence
     from random import Random
 
+    from forebay.protocols.conduit.attempt_outcome import AttemptOutcome
     from forebay.protocols.conduit.conduits.ack_holds import Hold
     from forebay.protocols.conduit.conduits.item_encoder import Unnumbered
     from forebay.protocols.conduit.conduits.publisher import Publisher, PublisherSettings, Write
@@ -226,6 +227,10 @@ class Node:
         For the samples from `position`, it also waits for the peers that have stopped subscribing.
         """
         return self._publisher_manager.receipt(publisher, position)
+
+    def outcome(self, publisher: int, position: int, *, skip_suspended: bool) -> AttemptOutcome:
+        """Return the outcome of the samples from `position`, once their receipt has no `connected_obstacle`."""
+        return self._publisher_manager.outcome(publisher, position, skip_suspended=skip_suspended)
 
     def held_writes(self) -> list[Write]:
         """Return the writes that are waiting for their publisher's route, and so are on no conduit yet."""

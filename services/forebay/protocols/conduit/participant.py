@@ -239,7 +239,10 @@ class Participant:
         absent_peer = targets.absent.peer_id if targets.absent else b""
         # While a peer catches up, writes wait for it and skip nobody.
         skipped = bool(targets.skipped) and not targets.catching_up and found.settings.conduit >= 0
-        return Audience(targets.matched or targets.catching_up, targets.durable, absent_peer, skipped)
+        is_optional = skipped and all(map(targets.may_skip, targets.skipped))
+        suspended_peer = targets.skipped[0].peer_id if is_optional else b""
+        matched = targets.matched or targets.catching_up
+        return Audience(matched, targets.durable, absent_peer, skipped, suspended_peer=suspended_peer)
 
     def write(self, publisher: int, samples: Sequence[bytes], now: float) -> Write:
         """Write samples: see `Node.write`."""

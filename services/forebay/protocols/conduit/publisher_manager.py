@@ -7,8 +7,9 @@ from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.attempt_outcome import AttemptOutcome, judge_attempt
 from forebay.protocols.conduit.audience import describe_absence
-from forebay.protocols.conduit.conduits.discards import Discard, DiscardTally
+from forebay.protocols.conduit.conduits.discards import Attempt, Discard, DiscardTally
 from forebay.protocols.conduit.conduits.fan_out import FanOut
 from forebay.protocols.conduit.conduits.item_encoder import MESSAGE_ENCODER, SampleEncoder
 from forebay.protocols.conduit.conduits.publisher import Congestion, Publisher, Write
@@ -68,6 +69,8 @@ class PublisherManager:
         self._routes: dict[Publisher, PublisherRoute] = {}
         self._spilling = CongestedPublishers(self._full_writer, self._has_local_room)
         self._holding: set[int] = set()
+        self._attempts: dict[Write, Publisher] = {}
+        """The writes of `deliver` that wait for window space."""
         self._discards: deque[tuple[Publisher, str, int]] = deque()
         """The publisher, URI and number of the discarded samples that are not reported yet."""
 
@@ -122,6 +125,18 @@ class PublisherManager:
         """See `Node.receipt`."""
         publisher = self.publisher(number)
         return Receipt(publisher, self._routes[publisher], position)
+
+    def outcome(self, number: int, position: int, *, skip_suspended: bool) -> AttemptOutcome:
+        """See `Node.outcome`."""
+        publisher = self.publisher(number)
+        return judge_attempt(
+            publisher,
+            position,
+            self._routes[publisher].suspended_conduits(),
+            self._declarations.own.targets(publisher.settings.rid),
+            has_new_subscriber=self._has_new_subscriber(publisher, position),
+            skip_suspended=skip_suspended,
+        )
 
     def write(self, number: int, samples: Sequence[bytes], now: float) -> Write:
         """See `Node.write`."""
@@ -183,7 +198,7 @@ class PublisherManager:
     def unspill(self, number: int, samples: Sequence[bytes], now: float) -> int:
         """See `Node.unspill`."""
         publisher = self.publisher(number)
-        written, route = 0, self._routes[publisher]
+        written, route, dropped = 0, self._routes[publisher], publisher.dropped
         if self._can_write(publisher, now) and self.loopback.has_room(publisher):
             if fan_out := self._fan_out(publisher):
                 written = fan_out.unspill(publisher, samples, now)
@@ -193,6 +208,8 @@ class PublisherManager:
                 written = len(samples)
             publisher.aside = max(0, publisher.aside - written)
             self._accepted(publisher, samples[:written], fan_out)
+            if publisher.dropped > dropped:
+                publisher.doubtful_until = publisher.position
         if written < len(samples):
             self._spilling.add(number)
         return written
@@ -237,6 +254,11 @@ class PublisherManager:
                 self._release(publisher, now)
             if not held:
                 self._holding.discard(number)
+        for write, publisher in list(self._attempts.items()):
+            if publisher.removed or not write.pending:
+                del self._attempts[write]
+            elif self._has_new_subscriber(publisher, write.position):
+                self._note_delayed_subscribers(publisher)
 
     def due(self, now: float) -> float:
         """Return the time at which `housekeep` next has work."""
@@ -254,6 +276,20 @@ class PublisherManager:
         while self._discards:
             publisher, uri, count = self._discards.popleft()
             self._listener.samples_discarded(Discard(None if publisher.removed else publisher.number, uri, count))
+
+    def _has_new_subscriber(self, publisher: Publisher, position: int) -> bool:
+        """Return whether a subscriber has appeared since the sample at a position was written."""
+        route = self._routes[publisher]
+        route.note_subscribers(self._declarations.own.targets(publisher.settings.rid).pushed, publisher.position)
+        return route.joined_at > position
+
+    def _note_delayed_subscribers(self, publisher: Publisher) -> None:
+        """Record that the suspended peers with a full window hold up all current subscribers of a publisher."""
+        writers = self._writers(publisher)
+        for writer in writers:
+            if writer.conduit.suspended and writer.blocked:
+                writer.companions.update(writers)
+                writer.delays_local |= bool(self._declarations.own.targets(publisher.settings.rid).own)
 
     def _origin(self, publisher: Publisher, targets: SampleTargets, peers: int) -> Origin:
         """Return the origin of samples that go to this many peers, and to the local subscribers."""
@@ -324,6 +360,8 @@ class PublisherManager:
         position, aside = publisher.position, publisher.aside
         write = self._dispatch(publisher, samples, now)
         write.position = position if write.written else position + aside
+        if write.pending and isinstance(samples, Attempt):
+            self._attempts[write] = publisher
         return write
 
     def _dispatch(self, publisher: Publisher, samples: Sequence[bytes], now: float) -> Write:
@@ -368,13 +406,16 @@ class PublisherManager:
         targets = self._declarations.own.targets(rid)
         position = publisher.position
         publisher.position += len(samples)
+        self._routes[publisher].note_subscribers(targets.pushed, position)
         if samples and not (fan_out or targets.matched):
             publisher.unmatched.add(position, publisher.position)
         for peer in targets.skipped:
             if samples and settings.reliable and (settings.conduit >= 0 or settings.conduit == -peer.index - 1):
                 remote = self._declarations.remotes.get(peer.index)
                 reason = REFUSED if remote and rid in remote.refused else SKIPPED
-                self._transmission.record_loss(publisher, targets.uri, peer, len(samples), reason)
+                self._transmission.record_loss(
+                    publisher, targets.uri, peer, len(samples), reason, may_skip=targets.may_skip(peer)
+                )
                 self._wake()
         if targets.absent and samples and settings.reliable and settings.conduit >= 0:
             reason = describe_absence(targets.absent.peer_id)

@@ -48,6 +48,12 @@ class Slow(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     SLOW_DROP: _ClassVar[Slow]
     SLOW_HOLD: _ClassVar[Slow]
 
+class Suspended(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    SUSPENDED_UNSPECIFIED: _ClassVar[Suspended]
+    SUSPENDED_REPORT: _ClassVar[Suspended]
+    SUSPENDED_SKIP: _ClassVar[Suspended]
+
 class PeerChange(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     PEER_CHANGE_UNSPECIFIED: _ClassVar[PeerChange]
@@ -91,6 +97,9 @@ SLOW_UNSPECIFIED: Slow
 SLOW_END: Slow
 SLOW_DROP: Slow
 SLOW_HOLD: Slow
+SUSPENDED_UNSPECIFIED: Suspended
+SUSPENDED_REPORT: Suspended
+SUSPENDED_SKIP: Suspended
 PEER_CHANGE_UNSPECIFIED: PeerChange
 PEER_CHANGE_CONNECTED: PeerChange
 PEER_CHANGE_DISCONNECTED: PeerChange
@@ -324,7 +333,7 @@ class GetPublisherRequest(_message.Message):
     def __init__(self, client: _Optional[bytes] = ..., publisher: _Optional[int] = ...) -> None: ...
 
 class GetPublisherResponse(_message.Message):
-    __slots__ = ("matched", "lost", "durable", "absent_peer", "unreliable", "skipped", "isolated")
+    __slots__ = ("matched", "lost", "durable", "absent_peer", "unreliable", "skipped", "isolated", "suspended_peer")
     MATCHED_FIELD_NUMBER: _ClassVar[int]
     LOST_FIELD_NUMBER: _ClassVar[int]
     DURABLE_FIELD_NUMBER: _ClassVar[int]
@@ -332,6 +341,7 @@ class GetPublisherResponse(_message.Message):
     UNRELIABLE_FIELD_NUMBER: _ClassVar[int]
     SKIPPED_FIELD_NUMBER: _ClassVar[int]
     ISOLATED_FIELD_NUMBER: _ClassVar[int]
+    SUSPENDED_PEER_FIELD_NUMBER: _ClassVar[int]
     matched: bool
     lost: int
     durable: bool
@@ -339,27 +349,34 @@ class GetPublisherResponse(_message.Message):
     unreliable: bool
     skipped: bool
     isolated: bool
-    def __init__(self, matched: _Optional[bool] = ..., lost: _Optional[int] = ..., durable: _Optional[bool] = ..., absent_peer: _Optional[bytes] = ..., unreliable: _Optional[bool] = ..., skipped: _Optional[bool] = ..., isolated: _Optional[bool] = ...) -> None: ...
+    suspended_peer: bytes
+    def __init__(self, matched: _Optional[bool] = ..., lost: _Optional[int] = ..., durable: _Optional[bool] = ..., absent_peer: _Optional[bytes] = ..., unreliable: _Optional[bool] = ..., skipped: _Optional[bool] = ..., isolated: _Optional[bool] = ..., suspended_peer: _Optional[bytes] = ...) -> None: ...
 
 class DrainPublisherRequest(_message.Message):
-    __slots__ = ("client", "publisher", "position")
+    __slots__ = ("client", "publisher", "position", "suspended")
     CLIENT_FIELD_NUMBER: _ClassVar[int]
     PUBLISHER_FIELD_NUMBER: _ClassVar[int]
     POSITION_FIELD_NUMBER: _ClassVar[int]
+    SUSPENDED_FIELD_NUMBER: _ClassVar[int]
     client: bytes
     publisher: int
     position: int
-    def __init__(self, client: _Optional[bytes] = ..., publisher: _Optional[int] = ..., position: _Optional[int] = ...) -> None: ...
+    suspended: Suspended
+    def __init__(self, client: _Optional[bytes] = ..., publisher: _Optional[int] = ..., position: _Optional[int] = ..., suspended: _Optional[_Union[Suspended, str]] = ...) -> None: ...
 
 class DrainPublisherResponse(_message.Message):
-    __slots__ = ("lost", "discarded", "taken")
+    __slots__ = ("lost", "discarded", "taken", "suspended_peer", "waiting")
     LOST_FIELD_NUMBER: _ClassVar[int]
     DISCARDED_FIELD_NUMBER: _ClassVar[int]
     TAKEN_FIELD_NUMBER: _ClassVar[int]
+    SUSPENDED_PEER_FIELD_NUMBER: _ClassVar[int]
+    WAITING_FIELD_NUMBER: _ClassVar[int]
     lost: int
     discarded: int
     taken: int
-    def __init__(self, lost: _Optional[int] = ..., discarded: _Optional[int] = ..., taken: _Optional[int] = ...) -> None: ...
+    suspended_peer: bytes
+    waiting: bool
+    def __init__(self, lost: _Optional[int] = ..., discarded: _Optional[int] = ..., taken: _Optional[int] = ..., suspended_peer: _Optional[bytes] = ..., waiting: _Optional[bool] = ...) -> None: ...
 
 class BatchResult(_message.Message):
     __slots__ = ("first", "count", "accepted", "spilled", "dropped", "expired", "refused", "reason", "problem", "unmatched", "position")

@@ -255,7 +255,7 @@ class ConduitServiceServicer:
     def DrainPublisher(self, request, context):
         """Waits until every sample that a publisher has had accepted is in the queue of a subscriber, unmatched or lost.
         To deliver a batch, pass its `position`, and publish it again from the first sample that was not `taken`. Publish
-        all of it again if `lost` has risen.
+        all of it again if `lost` has risen. To go on while a peer is suspended, set `suspended`.
         Repeat: safe. Deadline: ends only the wait, and the samples are still sent.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)

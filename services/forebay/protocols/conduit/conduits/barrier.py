@@ -29,7 +29,12 @@ class Barrier:
     @property
     def has_closing_receiver(self) -> bool:
         """Whether one of the conduits leads to a peer that is closing."""
-        return any(each.closing_members for each in (*self._waiting, *self._ends))
+        return any(each.closing_members for each in self.conduits)
+
+    @property
+    def conduits(self) -> list[TransmitConduit]:
+        """The conduits that it waits for."""
+        return [*self._waiting, *self._ends]
 
     def passed(self) -> bool:
         """Return whether the receivers have acknowledged all of it or lost their sessions."""
@@ -45,6 +50,14 @@ class Barrier:
             if not self._acknowledged(conduit, end):
                 return Obstacle(conduit.waiters, min(end, conduit.end))
         return None
+
+    def connected_obstacle(self) -> Obstacle | None:
+        """Like `obstacle`, but do not wait for suspended peers."""
+        self._locate()
+        for conduit, writes in self._waiting.items():
+            if not conduit.suspended:
+                return writes[-1].obstacle()
+        return next(filter(None, (conduit.connected_obstacle(end) for conduit, end in self._ends.items())), None)
 
     def _locate(self) -> None:
         """Record the end of each conduit whose waiting writes have entered the window."""

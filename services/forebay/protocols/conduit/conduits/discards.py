@@ -7,7 +7,7 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable, Set
 
 MAX_RANGES = 8192
 """More than a window of the multicast group can have, in which every second sample may be for others."""
@@ -102,12 +102,25 @@ class DiscardTally:
             first = end
         return sum(end - start for start, end in lost)
 
+    def first_untaken(self, first: int, stop: int, silent: Set[int]) -> int | None:
+        """Return the first position in a range that all destinations but the `silent` ones have discarded."""
+        reports = [each for destination, each in self._discarded.items() if destination not in silent]
+        if len(reports) + len(silent) < self._destinations:
+            return None
+        common = _common(reports, first, stop)
+        return common[0][0] if common else None
+
     def _record(self, reports: dict[int, RangeSet], destination: int, first: int, stop: int) -> list[Range]:
         """Add a range to the reports of a destination, and return the parts that all destinations have reported."""
         reports.setdefault(destination, RangeSet()).add(first, stop)
         if len(reports) < self._destinations:
             return []
-        common = [(first, stop)]
-        for reported in reports.values():
-            common = [part for each in common for part in reported.within(*each)]
-        return common
+        return _common(reports.values(), first, stop)
+
+
+def _common(reports: Iterable[RangeSet], first: int, stop: int) -> list[Range]:
+    """Return the parts of a range that are in all reports."""
+    common = [(first, stop)]
+    for reported in reports:
+        common = [part for each in common for part in reported.within(*each)]
+    return common

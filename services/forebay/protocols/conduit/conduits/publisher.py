@@ -70,6 +70,7 @@ class Publisher:
     __slots__ = (
         "aside",
         "discarded",
+        "doubtful_until",
         "dropped",
         "encoder",
         "expired",
@@ -106,6 +107,8 @@ class Publisher:
         """Samples that a subscriber had not acknowledged when its session ended, once per subscriber."""
         self.position = 0
         """The position of the next sample. Samples are numbered as they leave for their subscribers."""
+        self.doubtful_until = 0
+        """Its position at the latest loss, except those of peers that `skip_suspended` skips from the start."""
         self.aside = 0
         """Samples that were spilled, and have no position yet."""
         self.unmatched = RangeSet()

@@ -44,7 +44,7 @@ class PublisherRoute:
     subscriber to another conduit only after it has acknowledged everything sent on the previous one.
     """
 
-    __slots__ = ("_marks", "fan_out", "former", "held", "key", "last")
+    __slots__ = ("_marks", "_subscriptions", "fan_out", "former", "held", "joined_at", "key", "last")
 
     def __init__(self) -> None:
         self.fan_out: FanOut | None = None
@@ -56,6 +56,9 @@ class PublisherRoute:
         self.held: deque[HeldWrite] = deque()
         self.last: Write | None = None
         """The latest write to `fan_out`."""
+        self.joined_at = 0
+        """The position of the first sample that the newest subscriber gets."""
+        self._subscriptions: frozenset[int] = frozenset()
         self._marks: dict[ConduitWriter, int] = {}
 
     @property
@@ -63,6 +66,19 @@ class PublisherRoute:
         """The latest write, if it still waits for the route or for window space."""
         write = self.held[-1].write if self.held else self.last
         return write if write and write.pending else None
+
+    def suspended_conduits(self) -> list[TransmitConduit]:
+        """Return the conduits that may hold samples for a suspended peer."""
+        conduits = [each.conduit for each in self.fan_out.writers] if self.fan_out else []
+        conduits += [conduit for each in self.former for conduit in each.conduits]
+        return [each for each in conduits if each.suspended_members]
+
+    def note_subscribers(self, subscriptions: frozenset[int], position: int) -> None:
+        """Record the subscriptions that get the samples from a position onwards."""
+        if subscriptions is not self._subscriptions:
+            if not subscriptions <= self._subscriptions:
+                self.joined_at = position
+            self._subscriptions = subscriptions
 
     def used(self, write: Write | None) -> None:
         """Record a write on the current conduits."""
@@ -136,10 +152,21 @@ class Receipt:
         for conduit, end in positions:
             if conduit.window.base < end and conduit.members:
                 return Obstacle(conduit.waiters, end)
-        for barrier, end in self._route.former.items():
-            if (end > self._since or barrier.has_closing_receiver) and (obstacle := barrier.obstacle()):
+        return next(filter(None, (each.obstacle() for each in self._former())), None)
+
+    def connected_obstacle(self) -> Obstacle | None:
+        """Like `obstacle`, but do not wait for the acknowledgements of suspended peers."""
+        positions = self._locate()
+        if positions is None:
+            return self._waiting.obstacle() if self._waiting else None
+        for conduit, end in positions:
+            if obstacle := conduit.connected_obstacle(end):
                 return obstacle
-        return None
+        return next(filter(None, (each.connected_obstacle() for each in self._former())), None)
+
+    def _former(self) -> list[Barrier]:
+        former = self._route.former.items()
+        return [barrier for barrier, end in former if end > self._since or barrier.has_closing_receiver]
 
     @property
     def lost(self) -> bool:

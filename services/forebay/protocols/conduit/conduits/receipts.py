@@ -115,6 +115,14 @@ class OriginLog:
             elif run.stop <= stop:
                 yield run.origin, tally, (run.position, run.position + 1)
 
+    def unacknowledged(self, peer: int, acked: int, publisher: Publisher) -> Iterator[tuple[Origin, Range]]:
+        """Yield the origins and positions of a publisher's samples for a peer, from `acked` onwards."""
+        for run in tuple(self._runs):
+            if run.stop > acked and run.origin.publisher is publisher and peer in run.origin.peers:
+                offset = run.position - run.first
+                samples = offset + max(acked, run.first), offset + run.stop
+                yield run.origin, (run.position, run.position + 1) if run.fragmented else samples
+
     def includes(self, publisher: Publisher) -> bool:
         """Return whether any of the samples is from a publisher."""
         return any(run.origin.publisher is publisher for run in tuple(self._runs))

@@ -32,6 +32,7 @@ if TYPE_CHECKING:
     from threading import RLock
 
     from forebay.protocols.conduit.conduits.item_encoder import ItemEncoder
+    from forebay.protocols.conduit.session.peer import Peer
     from forebay.protocols.conduit.wire.messages import Acknowledgement
     from forebay.protocols.congestion import CongestionController
 
@@ -167,10 +168,12 @@ class TransmitConduit:
         self.members = ConduitMembers()
         self.closing_members: set[int] = set()
         """The members that will give up the rest of their samples."""
+        self.suspended_members: dict[int, Peer] = {}
+        """The members whose sessions are suspended, by slot index."""
         self.window = _new_window(settings, self.numbers, first, selective=link.selective)
         self.origins = OriginLog()
         self.waiters = Waiters()
-        """Woken with the window's base, and all of them when the last member leaves."""
+        """Woken with the window's base, and all of them if the last member leaves or one is suspended."""
         self.suspended = False
         """Whether the peer's session is suspended, so that nothing is sent."""
         self.retransmitted = 0
@@ -226,6 +229,12 @@ class TransmitConduit:
     def stalled(self) -> bool:
         """Whether writing or sending has to wait for an acknowledgement."""
         return self.window.drains() or (self.window.waiting > 0 and self._path.send_at == inf)
+
+    def connected_obstacle(self, end: int) -> Obstacle | None:
+        """Return what to wait for until the members that are not suspended have acknowledged up to `end`."""
+        lagging = self.members.lagging(min(end, self.end))
+        is_awaited = any(each not in self.suspended_members for each in lagging)
+        return Obstacle(self.waiters, min(end, self.end)) if is_awaited else None
 
     def lag(self) -> Obstacle | None:
         """Return what to wait for while a nearby peer is behind with reading."""
@@ -407,6 +416,7 @@ class TransmitConduit:
         """Remove a member, release the samples that only it had not acknowledged, and return those meant for it."""
         self._joining.pop(peer, None)
         self.closing_members.discard(peer)
+        self.suspended_members.pop(peer, None)
         self.fragmenter.leave(peer)
         with self._lock:
             lost: Counter[Origin] = Counter()
@@ -496,6 +506,9 @@ class TransmitConduit:
             self.window.release(floor)
             self.origins.release(floor)
             self.waiters.wake(floor)
+        if self.suspended_members:
+            # They hold back the base, although the others may have arrived.
+            self.waiters.wake()
 
     def _flight_time(self) -> float:
         """Return for how long an unreliable datagram, which nothing acknowledges, counts as in flight."""

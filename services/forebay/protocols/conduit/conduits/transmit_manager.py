@@ -182,11 +182,18 @@ class TransmitManager:
                 self._forget(each)
         self._record(peer, lost, peer.reason)
 
-    def record_loss(self, publisher: Publisher | None, uri: str, peer: Peer, count: int, reason: str) -> None:
-        """Count reliable samples that a peer will not acknowledge. Housekeeping reports them."""
+    def record_loss(
+        self, publisher: Publisher | None, uri: str, peer: Peer, count: int, reason: str, *, may_skip: bool = False
+    ) -> None:
+        """Count reliable samples that a peer will not acknowledge. Housekeeping reports them.
+
+        With `may_skip`, they were never sent to that peer, and `skip_suspended` does not repeat them for it.
+        """
         self.lost += count
         if publisher:
             publisher.lost += count
+            if not may_skip:
+                publisher.doubtful_until = publisher.position
         number = publisher.number if publisher and not publisher.removed else None
         self.losses.append(DeliveryLoss(number, uri, peer.peer_id, count, reason))
 
@@ -195,12 +202,15 @@ class TransmitManager:
         self._unreachable[peer.index] = peer
         for each in self.to(peer):
             each.conduit.suspended = each.conduit.peer is not None
+            each.conduit.suspended_members[peer.index] = peer
+            each.conduit.waiters.wake()
 
     def resume(self, peer: Peer) -> None:
         """Continue sending to a peer."""
         self._unreachable.pop(peer.index, None)
         peer.path.restart()
         for each in self.to(peer):
+            each.conduit.suspended_members.pop(peer.index, None)
             each.conduit.resume()
 
     def owing(self) -> set[int]:

@@ -241,9 +241,9 @@ class DeclarationReceiver:
         if again is not None:
             self._forget_durable(remote, rid)
             self._remove(remote, again)
-        remote.subscriptions[rid] = subscription
         if subscription.durable:
-            self._routing.durable.take_over(uri)
+            self._routing.replace_durable(uri, now)
+        remote.subscriptions[rid] = subscription
         self._use(remote, DeclarationKind.SUBSCRIBER, rid, ResourceSpec(uri, qos))
         self._histories.begin(subscription, again)
         self._routing.add_remote(subscription, uri)
@@ -303,7 +303,9 @@ class DeclarationReceiver:
             self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.SUBSCRIBER, remote, rid, uri)
 
     def _remember_durable(self, remote: PeerDeclarations, rid: int) -> None:
-        if remote.subscriptions[rid].durable:
+        subscription = remote.subscriptions[rid]
+        # A peer that was heard after its replacement had appeared is the other half of a redundant pair.
+        if subscription.durable and remote.peer.heard >= subscription.replaced_at:
             self._routing.durable.remember(self._routing.names.uri(rid, remote.ids), remote.peer)
 
     def _forget_durable(self, remote: PeerDeclarations, rid: int) -> None:

@@ -51,7 +51,7 @@ class DurablePatterns:
             self.forget(pattern, peer_id)
         return bool(patterns)
 
-    def owner(self, uri: str) -> Peer | None:
-        """Return a peer that had a matching subscription, or None."""
+    def matching(self, uri: str) -> list[tuple[str, Peer]]:
+        """Return the pattern and the peer of each subscription that matches a URI."""
         patterns = self._index.matching(uri) if self._peers and uri else ()
-        return next((peer for pattern in patterns for peer in self._peers[pattern].values()), None)
+        return [(pattern, peer) for pattern in patterns for peer in self._peers[pattern].values()]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import deque
 from dataclasses import dataclass
+from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.protocols.conduit.wire.messages import PERIODIC, Period, SubscriptionMode
@@ -52,6 +53,7 @@ class RemoteSubscription:
         "peer_local",
         "period",
         "qos",
+        "replaced_at",
         "replayed",
         "rid",
         "since",
@@ -81,6 +83,8 @@ class RemoteSubscription:
         """Number of recent samples per resource requested on subscribing."""
         self.durable = False
         """Whether the peer stores the samples before it acknowledges them."""
+        self.replaced_at = -inf
+        """Time at which another durable subscription with the same pattern was last declared."""
         self.peer_local = False
         """Whether the ID has a different meaning for this peer than for others."""
         self.catching_up = False

@@ -114,7 +114,15 @@ class SampleTargets(NamedTuple):
     durable: bool = False
     """Whether a durable subscription gets the samples."""
     absent: Peer | None = None
-    """If none does, the peer whose durable subscription should, unless that is in `skipped`."""
+    """A peer whose durable subscription misses them and has no stand-in, unless that peer is in `skipped`."""
+    gateways: frozenset[Peer] = frozenset()
+    """The subscribing peers with a durable subscription for which no other stands in."""
+    pushed: frozenset[int] = frozenset()
+    """The serial numbers of the push subscriptions that get the samples, local and remote."""
+
+    def may_skip(self, peer: Peer) -> bool:
+        """Return whether `deliver` with `skip_suspended` can do without a peer."""
+        return peer.suspended and peer not in self.gateways
 
     @property
     def matched(self) -> bool:
@@ -147,6 +155,8 @@ class RoutingTable:
         """Slot index of the chosen subscriber, for each unicast resource that this node publishes."""
         self._remote: MatchIndex[RemoteSubscription] = MatchIndex()
         self._own: MatchIndex[Subscription] = MatchIndex()
+        self._serials: dict[RemoteSubscription | Subscription, int] = {}
+        """The generation in which each subscription was added. It identifies one without keeping its handler alive."""
         self._targets: dict[int | str, SampleTargets] = {}
         self._recipients: dict[object, Recipients] = {}
 
@@ -185,13 +195,22 @@ class RoutingTable:
     def add_remote(self, subscription: RemoteSubscription, uri: str) -> None:
         """Add a peer's subscription."""
         self._remote.add(subscription, uri, peer_local=subscription.peer_local)
+        self._serials[subscription] = self.generation
         self.on_subscription(subscription, uri)
         self.changed()
 
     def remove_remote(self, subscription: RemoteSubscription) -> None:
         """Remove a peer's subscription."""
         self._remote.remove(subscription, self.names.resources.uri(subscription.rid))
+        del self._serials[subscription]
         self.changed()
+
+    def replace_durable(self, pattern: str, now: float) -> None:
+        """Let a new durable subscription replace those with its pattern, including any whose peer has just crashed."""
+        self.durable.take_over(pattern)
+        for each in self._remote.find(-1, pattern):
+            if each.durable and self._pattern(each) == pattern:
+                each.replaced_at = now
 
     def forget_absent(self, peer_id: bytes) -> bool:
         """Stop waiting for the durable subscriptions of a peer's earlier sessions, and return whether it had any."""
@@ -203,11 +222,13 @@ class RoutingTable:
     def add_own(self, subscription: Subscription, uri: str, *, settled: bool = True) -> None:
         """Add a local subscription. If its ID is not settled, it is matched by URI only."""
         self._own.add(subscription, uri, peer_local=not settled)
+        self._serials[subscription] = self.generation
         self.changed()
 
     def remove_own(self, subscription: Subscription) -> None:
         """Remove a local subscription."""
         self._own.remove(subscription, self.names.resources.uri(subscription.rid))
+        del self._serials[subscription]
         self.changed()
 
     def subscriptions(self, rid: int, uri: str) -> list[RemoteSubscription]:
@@ -269,11 +290,11 @@ class RoutingTable:
         # A replay that an outage has interrupted must not hold up the other subscribers.
         found = [each for each in found if not (each.catching_up and each.peer.suspended)]
         joining = not found and any(rid not in self.remotes[each.peer.index].refused for each in subscribed)
-        owner = next((each.peer for each in subscribed if each.durable), None) or self.durable.owner(uri)
+        departed = self.durable.matching(uri)
         for holder in [
             self.unicast_slots[each] for each in (rid, *self.names.resources.exactly(uri)) if each in self.unicast_slots
         ][:1]:
-            owner = None
+            departed = []
             found = [each for each in found if each.peer.index == holder]
             subscribed = [each for each in subscribed if each.peer.index == holder]
         peers = dict.fromkeys(each.peer.index for each in found if each.pushed)
@@ -286,11 +307,51 @@ class RoutingTable:
         skipped = tuple(dict.fromkeys(missing))
         own = _pushed(self._own.find(rid, uri))
         durable = any(each.durable for each in found) or any(each.durable for each in own)
-        absent = None if durable or owner in skipped else owner
         aliases = _aliases(found, rid)
-        return SampleTargets(
-            tuple(peers), buffered, catching_up, own, uri, durability, skipped, aliases, durable, absent
+        present = [*found, *(each for each in left_out if each.peer in skipped)]
+        absent = self._find_absent(subscribed, present, own, departed)
+        live = self._patterns([each for each in found if not each.peer.suspended], own)
+        gateways = frozenset(each.peer for each in subscribed if each.durable and self._pattern(each) not in live)
+        pushed = frozenset(
+            [*(self._serials[each] for each in own), *(self._serials[each] for each in found if each.pushed)]
         )
+        return SampleTargets(
+            tuple(peers),
+            buffered,
+            catching_up,
+            own,
+            uri,
+            durability,
+            skipped,
+            aliases,
+            durable,
+            absent,
+            gateways,
+            pushed,
+        )
+
+    def _find_absent(
+        self,
+        subscribed: Sequence[RemoteSubscription],
+        present: Sequence[RemoteSubscription],
+        own: Sequence[Subscription],
+        departed: Sequence[tuple[str, Peer]],
+    ) -> Peer | None:
+        """Return an expected gateway that is not present, and whose pattern no present subscription has."""
+        patterns = self._patterns(present, own)
+        # A gateway that has returned with another pattern has changed its subscription meanwhile.
+        peer_ids = {each.peer.peer_id for each in present if each.durable}
+        expected = [*((self._pattern(each), each.peer) for each in subscribed if each.durable), *departed]
+        absent = (peer for pattern, peer in expected if pattern not in patterns and peer.peer_id not in peer_ids)
+        return next(absent, None)
+
+    def _patterns(self, remote: Sequence[RemoteSubscription], own: Sequence[Subscription]) -> set[str]:
+        """Return the patterns of the durable ones among these subscriptions."""
+        patterns = {self._pattern(each) for each in remote if each.durable}
+        return patterns | {self.names.resources.uri(each.rid) for each in own if each.durable}
+
+    def _pattern(self, subscription: RemoteSubscription) -> str:
+        return self.names.uri(subscription.rid, self.remotes[subscription.peer.index].ids)
 
     def _look_up(self, remote: PeerDeclarations, sample: Data | WriteData) -> Recipients:
         if not isinstance(sample, Data):

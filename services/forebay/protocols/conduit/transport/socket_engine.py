@@ -135,10 +135,10 @@ class SocketEngine:
         self.core.report_losses()
 
     async def settled(self, receipt: Receipt) -> None:
-        """Like `drained`, for the samples of one publisher, so that the subscribers of others do not delay it."""
+        """Like `drained`, for the samples of one publisher, and without waiting for suspended peers."""
         self.core.flush(time.monotonic())
         self.advance()
-        await self._until_clear(receipt.obstacle)
+        await self._until_clear(receipt.connected_obstacle)
         self.core.report_losses()
 
     async def pause(self, publisher: int) -> None:

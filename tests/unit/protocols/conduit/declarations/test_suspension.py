@@ -2,7 +2,7 @@
 
 import pytest
 
-from forebay.protocols.conduit.audience import SKIPPED_PEER
+from forebay.protocols.conduit.audience import describe_suspension
 from forebay.protocols.conduit.declarations.events import DeclarationKind
 from support.conduit.simulated_network import SimNet
 from unit.protocols.conduit.declarations.programs import Program, connect_all
@@ -98,7 +98,8 @@ def test_peer_that_would_be_skipped_is_an_obstacle_to_delivery(net):
     cut(net)
     publisher = hub.publish("/new")
     net.run(0.1)
-    assert hub.participant.audience(publisher).obstacle(durable=False) == SKIPPED_PEER
+    assert hub.participant.audience(publisher).obstacle(durable=False) == describe_suspension(far.sim.peer_id)
+    assert hub.participant.audience(publisher).obstacle(durable=False, skip_suspended=True) == ""
     net.heal()
     net.run(5.0)
     assert hub.participant.audience(publisher).obstacle(durable=False) == ""
