@@ -522,7 +522,7 @@ class Node:
         return self._runtime.core.publisher(number).settings.reliable
 
     async def settled(self, number: int, position: int | None = None) -> int:
-        """Wait for the outcome of a publisher's samples, and return all that it has lost. Internal."""
+        """Wait until the connected peers have answered a publisher's samples, and return all its losses. Internal."""
         self._check_open()
         counters, publisher = self._runtime.core.publisher(number), self._publishers[number]
         await self.until(lambda: not (self._open and publisher.aside))
@@ -533,10 +533,6 @@ class Node:
         if counters.removed:
             raise UnknownPublisherError("the publisher was closed before its samples were acknowledged")
         return counters.lost
-
-    def taken_from(self, number: int, position: int) -> int:
-        """Return how many settled samples follow from a position before an unmatched one. Internal."""
-        return self._runtime.core.publisher(number).taken_from(position)
 
     def unspill(self, number: int, samples: Sequence[bytes]) -> int:
         """Write spilled samples and return how many were consumed. Internal: used by `Publisher`."""
