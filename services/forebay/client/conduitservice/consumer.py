@@ -24,7 +24,7 @@ from forebay.client.retrying import StreamRetry
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import ServiceError, SystemClock, from_rpc_error
-from forebay.runtime.grpc.cancellation import failed, raise_if_interrupted
+from forebay.runtime.grpc.cancellation import cancel_requests, cancellable, failed, raise_if_interrupted
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
 from forebay.util.cancellation import clean_up
 
@@ -205,7 +205,8 @@ class Consumer:
         while True:
             channel = channel_of(self._stub)
             try:
-                return await call()
+                with cancellable(cancel_requests()):
+                    return await call()
             except AioRpcError as error:
                 if self._pods and (pod := self._pods.pod_after_scaling(channel, from_rpc_error(error))):
                     self._stub = stub_of(pod)

@@ -238,8 +238,8 @@ class BaseProcess:
         Args:
             name: Name of the thread, unique within the domain.
             handler: Called for each message, one at a time. A coroutine function runs on the event loop. Any other
-                function runs in an OS thread, may block, and receives a `BlockingThread`. Omit it for a thread that
-                only sends.
+                function runs in an OS thread, may block, and receives a `BlockingThread`. If that returns a
+                coroutine, the message fails with a `TypeError`. Omit it for a thread that only sends.
             on_event: Called with `Dropped`, `OutcomeUnknown` and `Crashed` events.
             queue: Queue limits. Defaults to `ProcessSettings.queue`.
             manual_ack: Withhold every receipt until `Thread.ack` or `Thread.reject` is called for the message, which
@@ -495,6 +495,8 @@ class PendingRegistrations:
             answered.result()
         finally:
             del self._waiting[key]
+            if answered.done():
+                answered.exception()  # A cancelled caller has not retrieved it.
 
     def is_pending(self, thread: Thread) -> bool:
         """Return whether a thread still awaits its own answer."""

@@ -1,0 +1,97 @@
+"""What the matrix cannot show: how soon a cancellation returns, what a worker finishes, and an immediate retry."""
+
+import asyncio
+
+import anyio
+import pytest
+
+from forebay.client.router import RegistrationError
+from integration.cancellation.rows import router, store
+from integration.cancellation.rows.store import message
+from support.common.eventually import eventually
+
+pytestmark = pytest.mark.quick
+
+
+class Shop:
+    """A worker's block in an anyio scope, with one job that runs until the test ends it."""
+
+    def __init__(self, client):
+        self.scope = anyio.CancelScope()
+        self.has_started, self.may_finish, self.may_leave = asyncio.Event(), asyncio.Event(), asyncio.Event()
+        self.outcome = ""
+        self._client = client
+        self.task = asyncio.create_task(self._run())
+
+    async def _run(self):
+        await self._client.publish_message(message("jobs"))
+        with self.scope:
+            async with self._client.worker("jobs", self._handle):
+                await self.may_leave.wait()
+
+    async def _handle(self, _job):
+        self.has_started.set()
+        self.outcome = "abandoned"
+        await self.may_finish.wait()
+        self.outcome = "finished"
+
+
+async def turns(count=100):
+    for _ in range(count):
+        await asyncio.sleep(0)
+
+
+async def test_worker_block_finishes_its_job_unless_it_is_cancelled_during_its_exit(tmp_path):
+    cases = [
+        (lambda shop: shop.scope.cancel(), lambda _: None, "finished"),
+        (lambda shop: shop.task.cancel(), lambda _: None, "finished"),
+        (lambda shop: shop.scope.cancel(), lambda shop: shop.task.cancel(), "abandoned"),
+        (lambda shop: shop.task.cancel(), lambda shop: shop.task.cancel(), "abandoned"),
+        (lambda shop: shop.may_leave.set(), lambda shop: shop.task.cancel(), "abandoned"),
+        (lambda shop: shop.may_leave.set(), lambda shop: shop.scope.cancel(), "abandoned"),
+    ]
+    async with store.world(tmp_path) as world:
+
+        async def is_released():
+            return not (await world.store.queue("jobs")).status.consumers
+
+        for leave, interrupt, expected in cases:
+            shop = Shop(world.store)
+            await shop.has_started.wait()
+            leave(shop)
+            await turns()
+            interrupt(shop)
+            if expected == "finished":
+                shop.may_finish.set()
+            await asyncio.wait([shop.task])
+            await eventually(is_released)
+            assert (shop.outcome, await world.store.purge("jobs")) == (expected, int(expected == "abandoned"))
+
+
+async def test_name_of_a_cancelled_thread_can_be_used_at_once(tmp_path):
+    async with router.world(tmp_path) as world:
+        for steps in range(1, 6):
+            name = f"late{steps}"
+            starting = asyncio.create_task(world.process.thread(name, router.echo))
+            await turns(steps)
+            if starting.cancel():
+                await asyncio.wait([starting])
+                await world.process.thread(name, router.echo)
+            async with world.server.process("other") as other:
+                caller = await other.thread(f"caller{steps}")
+                assert (await caller.request(name, "ping", b"17", timeout=120)).body == b"17"
+
+
+async def test_cancelled_thread_reports_its_messages_and_leaves_the_owner_of_its_name_alone(tmp_path):
+    async with router.world(tmp_path) as world:
+        world.server.freeze()
+        starting = asyncio.create_task(world.process.thread("echo", router.echo))
+        await turns()
+        outcome = world.caller.send_confirmed("echo", "ping")
+        starting.cancel()
+        await asyncio.wait([starting])
+        assert "before it handled" in str(outcome.exception())
+        world.server.thaw()
+        with pytest.raises(RegistrationError):
+            await world.process.thread("echo", router.echo)
+        await world.bystander()

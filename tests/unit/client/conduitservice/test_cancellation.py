@@ -1,0 +1,81 @@
+"""A cancellation does not wait for a node that has stalled, and its cleanup finishes later. The node is a fake."""
+
+import asyncio
+
+import anyio
+import pytest
+
+from forebay.client.conduitservice import Attachment
+from forebay.runtime.grpc.cancellation import failed
+from support.common.fake_clock import settle
+
+
+def stall(owner, method):
+    """Delay a method of the fake until the returned event is set."""
+    may_answer, answer = asyncio.Event(), getattr(owner, method)
+
+    async def stalled(*arguments, **options):
+        await may_answer.wait()
+        return await answer(*arguments, **options)
+
+    setattr(owner, method, stalled)
+    return may_answer
+
+
+async def cancel(work):
+    task = asyncio.create_task(work)
+    await settle()
+    task.cancel()
+    await asyncio.wait([task])
+    assert task.cancelled()
+
+
+async def test_cancelled_declaration_is_withdrawn_before_the_next_one(node, attachment):
+    may_answer = stall(node, "DeclareSubscriber")
+    await cancel(attachment.subscribe("/a"))
+    following = asyncio.create_task(attachment.token("/a"))
+    await settle()
+    assert not following.done()
+    may_answer.set()
+    await following
+    assert len(node.undeclared) == 1
+
+
+async def test_block_in_a_cancelled_scope_ends_before_the_node_answers(node):
+    may_answer = stall(node, "Undeclare")
+    with anyio.CancelScope() as scope:
+        async with Attachment(node, "test") as attachment:
+            await attachment.subscribe("/a")
+            scope.cancel()
+            await asyncio.Event().wait()
+    assert (scope.cancelled_caught, node.undeclared) == (True, [])
+    may_answer.set()
+    await node.attaches[0].cancelled.wait()
+    assert len(node.undeclared) == 1
+
+
+async def test_cancelled_write_completes_before_the_next_batch(node, attachment):
+    publisher = await attachment.publisher("/a")
+    await publisher.publish([b"first"])
+    may_write = stall(publisher._requests, "write")
+    await cancel(publisher.publish([b"cancelled"]))
+    following = asyncio.create_task(publisher.publish([b"a", b"b"]))
+    await settle()
+    assert publisher._heartbeat() is None
+    may_write.set()
+    assert (await following).accepted == 2
+    assert node.batches == [b"first", b"cancelled", b"ab"]
+
+
+@pytest.mark.parametrize("method", ["GetPublisher", "DrainPublisher"])
+async def test_delivery_is_cancelled_although_its_call_fails_at_that_moment(node, attachment, method):
+    async def fail_when_cancelled(*_, **__):
+        setattr(node, method, answer)
+        try:
+            await asyncio.Event().wait()
+        except asyncio.CancelledError:
+            raise failed("the node has stopped") from None
+
+    publisher, answer = await attachment.publisher("/a"), getattr(node, method)
+    setattr(node, method, fail_when_cancelled)
+    await cancel(publisher.deliver([b"a"]))
