@@ -1,10 +1,14 @@
 """What the matrix cannot show: how soon a cancellation returns, what a worker finishes, and an immediate retry."""
 
 import asyncio
+import threading
+from unittest.mock import Mock
 
 import anyio
 import pytest
 
+from forebay.client.bridge import ZenohSettings
+from forebay.client.bridge.zenoh_session import ZenohSession
 from forebay.client.router import RegistrationError
 from integration.cancellation.rows import router, store
 from integration.cancellation.rows.store import message
@@ -95,3 +99,14 @@ async def test_cancelled_thread_reports_its_messages_and_leaves_the_owner_of_its
         with pytest.raises(RegistrationError):
             await world.process.thread("echo", router.echo)
         await world.bystander()
+
+
+async def test_zenoh_session_that_opens_after_a_cancellation_is_closed(monkeypatch):
+    may_open, session = threading.Event(), Mock()
+    monkeypatch.setattr("zenoh.open", lambda _: may_open.wait() and session)
+    running = asyncio.create_task(ZenohSession(ZenohSettings(), b"tag", [], 1).run())
+    await turns()
+    running.cancel()
+    await asyncio.wait([running])
+    may_open.set()
+    await eventually(lambda: session.close.called)

@@ -14,6 +14,7 @@ from zenoh.handlers import FifoChannel
 from forebay.client.bridge.errors import BridgeSettingError
 from forebay.runtime.backoff import Backoff, BackoffSettings
 from forebay.runtime.clock import SystemClock
+from forebay.util.cancellation import detach, undo_if_cancelled
 from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:
@@ -60,7 +61,7 @@ class ZenohSession:
         """Keep a session open until cancelled."""
         while True:
             try:
-                session = await asyncio.to_thread(zenoh.open, configuration(self._settings))
+                session = await self._open()
             except zenoh.ZError as error:
                 wait = self._backoff.fail()
                 log.warning("cannot open the zenoh session", reason=str(error).strip(), again=round(wait, 1))
@@ -86,6 +87,10 @@ class ZenohSession:
                 session.put(key, payload, congestion_control=block, attachment=self._tag, allowed_destination=remote)
             return len(payloads) if session.info.transports() else 0
         return 0
+
+    async def _open(self) -> zenoh.Session:
+        opening = detach(asyncio.to_thread(zenoh.open, configuration(self._settings)))
+        return await undo_if_cancelled(opening, lambda: asyncio.to_thread(opening.result().close))
 
     async def _serve(self, session: zenoh.Session) -> None:
         """Read until the session closes or the task is cancelled."""

@@ -25,7 +25,7 @@ from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import ClientChannel
 from forebay.runtime.arguments import Directory
 from forebay.runtime.errors import ClosedError, NotFoundError, PermissionDeniedError, ServiceError, UnavailableError
-from forebay.runtime.grpc.cancellation import cancellable
+from forebay.runtime.grpc.cancellation import cancel_requests, cancellable
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
 from forebay.runtime.grpc.status import is_from_service
 from forebay.util.library_log import LibraryLogger
@@ -236,7 +236,8 @@ def _acknowledge_nothing(name: str) -> Question:
 
 
 async def _ask_all(channels: Sequence[ClientChannel], question: Question) -> list[_Answer]:
-    return list(await asyncio.gather(*(_ask(each, question) for each in channels))) if channels else []
+    with cancellable(cancel_requests()):  # `gather` passes on the cancellation of a call, instead of the caller's.
+        return list(await asyncio.gather(*(_ask(each, question) for each in channels))) if channels else []
 
 
 async def _search(channels: Sequence[ClientChannel], question: Question) -> list[_Answer]:

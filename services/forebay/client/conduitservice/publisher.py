@@ -33,7 +33,7 @@ from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.runtime.ending import hand_over, is_successful, log_unfinished
 from forebay.runtime.grpc.cancellation import cancel_requests, cancellable, failed, raise_if_interrupted
 from forebay.runtime.grpc.heartbeats import HeartbeatWriter
-from forebay.util.cancellation import clean_up, detach
+from forebay.util.cancellation import clean_up
 from forebay.util.library_log import LibraryLogger
 from forebay.util.misuse import check_payloads
 
@@ -105,6 +105,8 @@ class Publisher:
         self._ready = asyncio.Event()
         self._order_lock = asyncio.Lock()
         self._write_lock = asyncio.Lock()
+        self._writing: asyncio.Task[None] | None = None
+        """The write of the latest batch."""
         self._pending: deque[_PendingBatch] = deque()
         self._opening: _PendingBatch | None = None
         self._merger = BatchMerger(self._send, self._ready) if merge else None
@@ -169,14 +171,26 @@ class Publisher:
         """Write a batch, and then release the write lock. Cancelling the write itself would end the whole stream."""
         batch = _PendingBatch(request.samples)
         self._pending.append(batch)
-        writing = detach(self._write(self._requests, request))
-        writing.add_done_callback(lambda _: self._write_lock.release())
+        # For each batch, this is cheaper than `asyncio.shield`.
+        written: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._writing = asyncio.create_task(self._write_and_release(request, written))
         try:
-            await asyncio.shield(writing)
+            await written
         except asyncio.CancelledError:
             batch.settled.cancel()
             raise
         return batch
+
+    async def _write_and_release(self, request: pb.PublishRequest, written: asyncio.Future[None]) -> None:
+        try:
+            await self._write(self._requests, request)
+        except Exception as error:  # noqa: BLE001 (the caller gets it)
+            if not written.done():
+                written.set_exception(error)
+        finally:
+            self._write_lock.release()
+            if not written.done():
+                written.set_result(None)
 
     async def matched(self) -> bool:
         """Return whether samples would reach a subscriber now.

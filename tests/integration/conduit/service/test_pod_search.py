@@ -2,6 +2,7 @@
 
 import asyncio
 
+import anyio
 import pytest
 
 from forebay.client import ClosedError
@@ -272,3 +273,18 @@ async def test_closed_client_calls_neither_the_pods_nor_the_service(pods, client
         with pytest.raises(ClosedError):
             await call(client)
     await eventually(lambda: not pods[0].consumers)
+
+
+async def test_anyio_scope_recognizes_the_cancellation_of_a_search(pods, client):
+    async def search():
+        with scope:
+            await client.subscriptions()
+
+    scope = anyio.CancelScope()
+    for pod in pods:
+        pod.answers.clear()
+    searching = asyncio.create_task(search())
+    await eventually(lambda: all(pod.open_calls for pod in pods))
+    scope.cancel()
+    await asyncio.wait([searching])
+    assert scope.cancelled_caught
