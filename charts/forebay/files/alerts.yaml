@@ -107,6 +107,16 @@ groups:
           runbook: >-
             The pod's log gives details. SpillRewriteFailed: raise the Spill's spec.managed.storage to three times its
             memory. SubscriptionFilling: consume the durable subscription, raise its limit, or delete it.
+      - alert: ForebaySpillUnsafe
+        expr: forebay_spill_warning{reason=~"SpillFailoverUnsafe|SpillSyncSlow|SpillSyncUnverified"} == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Redis could lose confirmed writes of {{ $labels.namespace }}/{{ $labels.pod }}: {{ $labels.reason }}."
+          runbook: >-
+            The pod's log and `kubectl describe spill` give the cause and the remedy. SpillFailoverUnsafe: repair the replica
+            or the Sentinels before you fail over. Otherwise, set appendfsync always, and let the Redis user read that setting.
       - alert: ForebayFeedLogNearlyFull
         expr: forebay_outfeed_log_backlog_bytes / forebay_outfeed_log_limit_bytes > 0.8
         for: 5m

@@ -129,8 +129,9 @@ async def test_append_that_fills_redis_reports_the_stored_part_and_waits_for_its
     assert stored
 
 
-async def test_user_who_cannot_read_settings_is_warned_while_syncs_are_slow(valkey, monkeypatch):
+async def test_user_who_cannot_read_settings_is_warned_until_that_is_granted(valkey, monkeypatch):
     monkeypatch.setattr(server_watch, "PROBE_INTERVAL", 0.01)
+    monkeypatch.setattr(session, "DENIED_SECONDS", 0)
     async with connect(await documented_user(valkey, "service"), durability="always", is_service=True) as spill:
         spool = spill.spool("peer")
         await spool.load()
@@ -140,4 +141,6 @@ async def test_user_who_cannot_read_settings_is_warned_while_syncs_are_slow(valk
         await eventually(lambda: "SpillSyncSlow" in spill.warnings)
         monkeypatch.setattr(session, "SLOW_SYNC_SECONDS", 600)
         await spool.append(Kind.BACKLOG, [b"quick"])
+        await eventually(lambda: list(spill.warnings) == ["SpillSyncUnverified"])
+        await valkey.command("ACL", "SETUSER", "service", "+config|get")
         await eventually(lambda: not spill.warnings)

@@ -1,4 +1,4 @@
-"""Fakes of Redis servers and their Sentinels, which the real clients reach without a network. Use virtual time.
+"""Fakes of Redis servers, Sentinels and clusters, which the real clients reach without a network. Use virtual time.
 
 They run no Lua: every script adds its first argument to the set that is its first key, and returns 0.
 """
@@ -15,7 +15,7 @@ from unittest.mock import Mock, patch
 from hiredis import Reader
 from redis.connection import Connection
 
-from support.peers.valkey import SERVICE
+from support.peers.valkey import SERVICE, SLOTS
 
 PORT = 6379
 
@@ -34,6 +34,10 @@ def encode(reply) -> bytes:
     if isinstance(reply, int):
         return b":%d\r\n" % reply
     return f"${len(reply)}\r\n{reply}\r\n".encode()
+
+
+def flatten(fields: dict) -> list[str]:
+    return [str(each) for field in fields.items() for each in field]
 
 
 class FakeServer:
@@ -91,6 +95,10 @@ class FakeValkey(FakeServer):
         self.sets = defaultdict(set)
         self.lag = 0.0
         """Seconds that it needs, as a replica, to acknowledge a write."""
+        self.link = "online"
+        """As a replica, its state in the master's INFO, or "" if it is cut off."""
+        self.priority = 100
+        self.offset = 0
         self.appendfsync = "always"
         self.info = {"redis_version": "8.0.0", "run_id": host, "aof_enabled": 1, "maxmemory_policy": "noeviction"}
         self.follow(master)
@@ -106,6 +114,7 @@ class FakeValkey(FakeServer):
         self.master = master
         if master:
             master.followers.append(self)
+            self.offset = master.offset
             self.sets = defaultdict(set, {key: set(members) for key, members in master.sets.items()})
 
     def duration(self, command: list[str]) -> float:
@@ -114,7 +123,7 @@ class FakeValkey(FakeServer):
         return self._wait_seconds(*command[1:])
 
     def _online(self) -> list["FakeValkey"]:
-        return [each for each in self.followers if each.is_running]
+        return [each for each in self.followers if each.is_running and each.link == "online"]
 
     def _lags(self) -> list[float]:
         return sorted(math.inf if each.is_frozen else each.lag for each in self._online())
@@ -138,9 +147,10 @@ class FakeValkey(FakeServer):
 
     def _info(self, *_):
         fields = {"role": "slave" if self.master else "master", "used_memory": 0, "maxmemory": 0, **self.info}
-        for number, replica in enumerate(self._online()):
-            lag = 5 if replica.is_frozen else 0
-            fields[f"slave{number}"] = f"ip={replica.host},port={PORT},state=online,lag={lag}"
+        fields["master_repl_offset"] = self.offset
+        for number, each in enumerate(each for each in self.followers if each.is_running and each.link):
+            lag = 5 if each.is_frozen else 0
+            fields[f"slave{number}"] = f"ip={each.host},port={PORT},state={each.link},offset={each.offset},lag={lag}"
         return "\r\n".join(f"{name}:{value}" for name, value in fields.items())
 
     def _smembers(self, key):
@@ -151,6 +161,7 @@ class FakeValkey(FakeServer):
             return FakeError("READONLY You can't write against a read only replica.")
         for server in (self, *self._online()):
             if not server.is_frozen:
+                server.offset += 1
                 server.sets[arguments[0]].update(arguments[int(keys) :][:1])
         return 0
 
@@ -168,10 +179,17 @@ class FakeSentinel(FakeServer):
         self.is_master_down = False
         self.failover_state = ""
         self.promoted = None
-        self.replicas = len(master.followers)
+        self.replicas = {each.host: each for each in master.followers}
+        """By the name under which it knows them."""
+        self.down = set()
+        """The replicas that it considers down. It notices the stopped ones itself, after a while."""
+        self._answered_at = {}
         self._others = others
 
     def _sentinel(self, subcommand, *_):
+        self.calls[subcommand] += 1
+        if subcommand == "REPLICAS":
+            return [flatten(self._describe(*each)) for each in self.replicas.items()]
         if subcommand == "GET-MASTER-ADDR-BY-NAME":
             return [(self.promoted or self.master).host, str(PORT)]
         assert subcommand == "MASTERS"
@@ -181,12 +199,50 @@ class FakeSentinel(FakeServer):
             "port": PORT,
             "flags": "master,s_down" if self.is_master_down else "master",
             "config-epoch": self.epoch,
-            "num-slaves": self.replicas,
+            "num-slaves": len(self.replicas),
             "num-other-sentinels": self._others,
         }
         if self.failover_state:
             fields["failover-state"] = self.failover_state
-        return [[str(each) for field in fields.items() for each in field]]
+        return [flatten(fields)]
+
+    def _describe(self, name: str, replica: FakeValkey) -> dict:
+        now = time.monotonic()
+        if replica.is_running or replica not in self._answered_at:
+            self._answered_at[replica] = now
+        flags = {"s_down": replica in self.down, "disconnected": not replica.is_running}
+        flags["promoted"] = replica is self.promoted
+        return {
+            "ip": name,
+            "port": PORT,
+            "runid": replica.host,
+            "flags": ",".join(["slave", *(flag for flag, is_set in flags.items() if is_set)]),
+            "last-ok-ping-reply": round((now - self._answered_at[replica]) * 1000),
+            "slave-priority": replica.priority,
+        }
+
+
+class FakeClusterNode(FakeValkey):
+    """It has a slot map of its own, and stores any key while that map gives it a slot. It never redirects."""
+
+    def __init__(self, host: str) -> None:
+        super().__init__(host)
+        self.info["cluster_enabled"] = 1
+        self.slots = []
+        self.is_cut_off = False
+
+    def learn(self, master: "FakeClusterNode", *replicas: "FakeClusterNode", slots: int = SLOTS) -> None:
+        self.slots = [[0, slots - 1, *([each.host, PORT] for each in (master, *replicas))]]
+
+    def _cluster(self, _):
+        return self.slots
+
+    def _eval(self, *arguments):
+        if self.is_cut_off or not self.slots:
+            return FakeError("CLUSTERDOWN The cluster is down")
+        return super()._eval(*arguments)
+
+    _evalsha = _eval
 
 
 class FakeDeployment:
@@ -223,6 +279,8 @@ class FakeDeployment:
             replica.follow(self.successor)
         for sentinel in self.sentinels:
             sentinel.master = self.successor
+            sentinel.replicas = {each.host: each for each in (self.master, *self.replicas[1:])}
+            sentinel.promoted = None
             sentinel.epoch = self.leader.epoch
             sentinel.failover_state = ""
 
@@ -230,25 +288,26 @@ class FakeDeployment:
         self.promote()
         self.finish_failover()
 
-    @contextmanager
-    def installed(self) -> Iterator["FakeDeployment"]:
-        """Replace the connections of Redis clients."""
-        by_host = {server.host: server for server in self.servers}
 
-        async def connect(host, _):
-            return _FakeStream(by_host[host])
+@contextmanager
+def installed(servers: list[FakeServer]) -> Iterator[None]:
+    """Replace the connections of Redis clients."""
+    by_host = {server.host: server for server in servers}
 
-        async def open_connection(*, sock, ssl=None, server_hostname=None):
-            if ssl:
-                by_host[server_hostname].calls["TLS"] += 1
-            return sock.reader, sock
+    async def connect(host, _):
+        return _FakeStream(by_host[host])
 
-        with (
-            patch("forebay.spill.redis.tcp.connect_tcp", connect),
-            patch("asyncio.open_connection", open_connection),
-            patch.object(Connection, "_connect", lambda own: _FakeSocket(by_host[own.host], own.socket_timeout)),
-        ):
-            yield self
+    async def open_connection(*, sock, ssl=None, server_hostname=None):
+        if ssl:
+            by_host[server_hostname].calls["TLS"] += 1
+        return sock.reader, sock
+
+    with (
+        patch("forebay.spill.redis.tcp.connect_tcp", connect),
+        patch("asyncio.open_connection", open_connection),
+        patch.object(Connection, "_connect", lambda own: _FakeSocket(by_host[own.host], own.socket_timeout)),
+    ):
+        yield
 
 
 class _FakeStream:

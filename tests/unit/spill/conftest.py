@@ -2,10 +2,11 @@
 
 import pytest
 
-from support.spill.fake_redis import FakeDeployment
+from support.spill.fake_redis import FakeDeployment, installed
 
 
 @pytest.fixture
 def redis():
-    with FakeDeployment().installed() as deployment:
+    deployment = FakeDeployment()
+    with installed(deployment.servers):
         yield deployment

@@ -91,6 +91,14 @@ def test_sentinel_that_was_not_silent_still_reveals_a_failover(redis, client, tr
     assert "after" in redis.successor.written
 
 
+def test_job_does_not_return_to_the_master_of_an_outdated_sentinel(redis, client):
+    redis.promote()
+    write(client, "during")
+    redis.leader.stop()
+    write(client, "after")
+    assert "after" in redis.successor.written - redis.master.written
+
+
 def test_job_continues_while_no_sentinel_answers(redis, client):
     for sentinel in redis.sentinels:
         sentinel.stop()
@@ -125,7 +133,7 @@ def test_write_waits_for_a_failover_and_does_not_flood_the_sentinels(redis, clie
     timers.call_later(2, redis.fail_over)
     write(client, "after")
     assert "after" in redis.successor.written
-    assert redis.leader.calls["SENTINEL"] < 50
+    assert redis.leader.calls["MASTERS"] < 50
 
 
 def test_failover_that_does_not_end_fails_all_commands_after_one_timeout(redis):
@@ -148,7 +156,7 @@ def test_error_says_what_is_wrong_at_each_sentinel(redis):
     problems = "first:6379: forebay is unknown; second:6379: invalid username-password pair.*; leader:6379: .*refuses"
     with connect(redis.url(login=":secret@")) as client, pytest.raises(SpillUnavailableError, match=problems):
         write(client, "value")
-    assert first.calls["SENTINEL"] == 1
+    assert first.calls["MASTERS"] == 1
 
 
 @pytest.mark.parametrize("password", ["secret", None], ids=["that of the master", "none"])

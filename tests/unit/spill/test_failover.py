@@ -2,46 +2,18 @@
 
 import asyncio
 import time
-from contextlib import asynccontextmanager, suppress
-from uuid import uuid4
+from contextlib import asynccontextmanager
 
 import pytest
 
-from forebay.spill import Spill, SpillCheckError, SpillFullError, SpillSettings, SpillUnavailableError
+from forebay.spill import SpillCheckError, SpillFullError, SpillUnavailableError
 from support.common.virtual_time import on_virtual_time
+from support.spill.writing import connect, write, write_for
 
 REFRESH_SECONDS = 8
 """Enough for the warnings to follow a change."""
 NO_DELAY = 0.02
 """More than the round trips of one write."""
-
-
-@asynccontextmanager
-async def connect(url, *, ready=True, is_service=True, **settings):
-    spill = Spill(SpillSettings(url, reconnect_max=0.2, is_service=is_service, **settings), "outfeed", "uid")
-    try:
-        if ready:
-            await spill.ready()
-        yield spill
-    finally:
-        await spill.close()
-
-
-async def write(spill):
-    """Return the name of a confirmed write."""
-    name = uuid4().hex
-    await spill.register(name)
-    return name
-
-
-async def write_for(spill, seconds, every=0.1):
-    """Write as a service does, which goes on after an error. Return the names of the confirmed writes."""
-    confirmed, end = set(), time.monotonic() + seconds
-    while time.monotonic() < end:
-        with suppress(SpillUnavailableError):
-            confirmed.add(await write(spill))
-        await asyncio.sleep(every)
-    return confirmed
 
 
 async def durations(spill, writes, every=0.0):
@@ -78,7 +50,7 @@ async def test_planned_failover_loses_no_confirmed_write(redis, listed):
         await assert_failover_loses_nothing(redis, spill)
 
 
-@pytest.mark.parametrize("command", ["WAIT", "GET-MASTER-ADDR-BY-NAME"])
+@pytest.mark.parametrize("command", ["WAIT", "GET-MASTER-ADDR-BY-NAME", "REPLICAS"])
 @pytest.mark.parametrize("is_revoked", [False, True], ids=["never granted", "revoked"])
 @on_virtual_time
 async def test_planned_failover_loses_no_write_of_a_restricted_user(redis, command, is_revoked):
@@ -180,7 +152,7 @@ async def test_held_write_is_confirmed_once_the_failover_is_aborted(redis):
 async def test_held_write_delays_no_read_and_does_not_flood_the_sentinels(redis):
     async with held_write(redis) as (spill, writing):
         assert await asyncio.wait_for(spill.owners(), NO_DELAY)
-        assert redis.leader.calls["SENTINEL"] < 100
+        assert redis.leader.calls["MASTERS"] < 100
         redis.abort_failover()
         await writing
 
@@ -190,6 +162,162 @@ async def test_held_write_fails_if_the_failover_does_not_end(redis):
     async with held_write(redis) as (_, writing):
         with pytest.raises(SpillUnavailableError, match="are replacing the master old:6379"):
             await asyncio.wait_for(writing, 15)
+
+
+@on_virtual_time
+async def test_held_write_is_confirmed_once_the_replica_has_it(redis):
+    async with held_write(redis) as (_, writing):
+        redis.successor.follow(redis.master)
+        assert await writing in redis.successor.written
+
+
+@on_virtual_time
+async def test_held_write_is_not_confirmed_because_the_sentinels_fall_silent(redis):
+    async with held_write(redis) as (_, writing):
+        for sentinel in redis.sentinels:
+            sentinel.stop()
+        with pytest.raises(SpillUnavailableError, match="are replacing the master"):
+            await writing
+
+
+@on_virtual_time
+async def test_held_write_is_not_confirmed_because_the_master_refuses_to_report(redis):
+    async with held_write(redis) as (_, writing):
+        redis.master.denied = {"INFO"}
+        with pytest.raises(SpillUnavailableError, match="are replacing the master"):
+            await writing
+
+
+@on_virtual_time
+async def test_stalled_failover_is_an_outage_only_while_a_promotable_replica_lacks_writes(redis):
+    async with held_write(redis) as (spill, writing):
+        await asyncio.gather(writing, return_exceptions=True)
+        assert not await write_for(spill, 10)
+        assert (spill.problem, spill.failing_over) == ("the Sentinels are replacing the master old:6379", False)
+        redis.successor.is_frozen = False
+        redis.successor.follow(redis.master)
+        assert await write_for(spill, 2)
+
+
+@on_virtual_time
+async def test_replica_that_is_being_promoted_holds_a_write_although_it_seems_down(redis):
+    async with connect(redis.url([redis.leader]), is_service=False) as spill:
+        redis.begin_failover()
+        redis.successor.follow(None)
+        redis.leader.promoted = redis.successor
+        redis.leader.down = {redis.successor}
+        with pytest.raises(SpillUnavailableError, match="are replacing the master"):
+            await write(spill)
+
+
+@on_virtual_time
+async def test_late_report_is_not_trusted_for_longer(redis):
+    redis.master.denied = {"WAIT"}
+    async with connect(redis.url(), is_service=False) as spill:
+        for sentinel in redis.sentinels:
+            sentinel.round_trip = 0.3
+        await asyncio.sleep(0.1)
+        await write(spill)
+        redis.fail_over()
+        with pytest.raises(SpillUnavailableError, match="have replaced the master"):
+            await write(spill)
+
+
+def exclude_spare(redis, reason):
+    """Make the second replica lack writes, and make it one that no Sentinel promotes."""
+    spare = redis.replicas[1]
+    if reason == "it has stopped":
+        spare.stop()
+        return
+    spare.is_frozen = True
+    if reason == "its priority is 0":
+        spare.priority = 0
+    else:
+        for sentinel in redis.sentinels:
+            sentinel.down = {spare}
+
+
+EXCLUSIONS = ["it has stopped", "its priority is 0", "it is down"]
+
+
+@pytest.mark.parametrize("denied", [set(), {"WAIT"}, {"REPLICAS"}], ids=["", "without WAIT", "without REPLICAS"])
+@on_virtual_time
+async def test_stalled_failover_holds_no_write_that_all_replicas_have(redis, denied):
+    for server in redis.servers:
+        server.denied = denied
+    async with connect(redis.url(), is_service=False) as spill:
+        redis.begin_failover()
+        assert max(await durations(spill, 15, every=1)) < NO_DELAY
+        assert not spill.failing_over
+        async with connect(redis.url(), is_service=False) as started_meanwhile:
+            assert await write(started_meanwhile) in redis.successor.written
+
+
+@pytest.mark.parametrize("reason", EXCLUSIONS)
+@on_virtual_time
+async def test_replica_that_cannot_be_promoted_neither_holds_a_write_nor_causes_a_warning(redis, reason):
+    async with connect(redis.url()) as spill:
+        exclude_spare(redis, reason)
+        await write(spill)
+        assert not await risk(spill)
+        redis.begin_failover()
+        assert max(await durations(spill, 15, every=1)) < NO_DELAY
+
+
+@pytest.mark.parametrize("reason", EXCLUSIONS[1:])
+@on_virtual_time
+async def test_replica_that_cannot_be_promoted_does_not_stand_in_for_one_that_can(redis, reason):
+    async with connect(redis.url()) as spill:
+        exclude_spare(redis, reason)
+        redis.replicas[1].is_frozen = False
+        redis.successor.is_frozen = True
+        await write(spill)
+        assert await risk(spill)
+        redis.begin_failover()
+        with pytest.raises(SpillUnavailableError, match="are replacing the master"):
+            await write(spill)
+
+
+@pytest.mark.parametrize("link", ["wait_bgsave", ""], ids=["being synchronized", "cut off"])
+@pytest.mark.parametrize("affected", [1, 2])
+@on_virtual_time
+async def test_warning_precedes_the_first_confirmation_that_a_promotable_replica_lacks(redis, link, affected):
+    async with connect(redis.url()) as spill:
+        for replica in redis.replicas[:affected]:
+            replica.link = link
+        await write(spill)
+        assert "a Sentinel could promote it" in spill.warnings["SpillFailoverUnsafe"]
+        assert max(await durations(spill, 5)) < NO_DELAY
+        for replica in redis.replicas:
+            replica.link = "online"
+        assert await risk(spill), "the replicas are connected, but have not caught up"
+        for replica in redis.replicas:
+            replica.follow(redis.master)
+        assert not await risk(spill)
+
+
+@on_virtual_time
+async def test_user_who_may_not_list_the_replicas_is_told_what_cannot_be_checked(redis):
+    for sentinel in redis.sentinels:
+        sentinel.denied = {"REPLICAS"}
+    async with connect(redis.url()) as spill:
+        assert not await risk(spill)
+        redis.replicas[1].stop()
+        await write(spill)
+        assert "cannot check whether a Sentinel could promote it" in await risk(spill)
+        assert redis.leader.calls["SENTINEL"] - 2 * redis.leader.calls["MASTERS"] < 4, "it is seldom tried again"
+        for sentinel in redis.sentinels:
+            sentinel.denied = set()
+        await asyncio.sleep(10)
+        assert not await risk(spill)
+
+
+@on_virtual_time
+async def test_replica_that_a_sentinel_knows_under_two_names_causes_no_warning(redis):
+    redis.leader.replicas["alias"] = redis.successor
+    async with connect(redis.url()) as spill:
+        await write(spill)
+        assert not await risk(spill)
 
 
 @on_virtual_time
@@ -228,9 +356,9 @@ async def test_closed_client_leaves_no_connection_or_task(redis):
 async def test_writes_to_a_healthy_deployment_share_a_wait_and_ask_no_sentinel(redis):
     async with connect(redis.url(), is_service=False) as spill:
         await asyncio.sleep(0.1)
-        waits, questions = redis.master.calls["WAIT"], redis.leader.calls["SENTINEL"]
+        waits, questions = redis.master.calls["WAIT"], redis.leader.calls["MASTERS"]
         await asyncio.gather(*(write(spill) for _ in range(20)))
-        assert (redis.master.calls["WAIT"], redis.leader.calls["SENTINEL"]) == (waits + 1, questions)
+        assert (redis.master.calls["WAIT"], redis.leader.calls["MASTERS"]) == (waits + 1, questions)
 
 
 @pytest.mark.parametrize(("listed", "seconds"), [(3, 1), (2, 4)], ids=["all Sentinels are listed", "one is not"])
@@ -241,7 +369,7 @@ async def test_dead_replica_delays_only_one_write(redis, listed, seconds):
         first, *others = await durations(spill, 20)
         assert first < seconds
         assert max(others) < NO_DELAY
-        assert redis.sentinels[0].calls["SENTINEL"] < 100
+        assert redis.sentinels[0].calls["MASTERS"] < 100
 
 
 @on_virtual_time
@@ -265,6 +393,25 @@ async def test_slow_replica_is_skipped_after_a_while_and_then_tried_only_seldom(
         await durations(spill, 10)
         later = await durations(spill, 40, every=0.3)
         assert 0 < sum(each > NO_DELAY for each in later) <= 3
+
+
+@on_virtual_time
+async def test_only_a_lasting_delay_ends_the_wait_for_a_replica(redis):
+    async with connect(redis.url()) as spill:
+        for writes, lag, is_skipped in [(25, 0.1, False), (100, 0, False), (25, 0.1, False), (10, 0.1, True)]:
+            redis.successor.lag = lag
+            await durations(spill, writes)
+            assert bool(spill.warnings) == is_skipped
+
+
+@on_virtual_time
+async def test_distant_sentinels_are_not_asked_for_each_write_while_a_replica_is_dead(redis):
+    redis.successor.stop()
+    for sentinel in redis.sentinels:
+        sentinel.round_trip = 0.1
+    async with connect(redis.url(), is_service=False) as spill:
+        await asyncio.sleep(2)
+        assert sum(each > NO_DELAY for each in await durations(spill, 50)) < 5
 
 
 @pytest.mark.parametrize("denied", [set(), {"TIME"}], ids=["", "without TIME"])
@@ -440,6 +587,40 @@ async def test_client_warns_if_it_waits_for_a_server_that_syncs_once_a_second(re
     async with connect("redis://old", durability=durability) as spill:
         await asyncio.sleep(2)
         assert list(spill.warnings) == reasons
+
+
+@pytest.mark.parametrize(
+    "info",
+    [{"redis_version": "7.2.4", "valkey_version": "9.1.0"}, {"valkey_version": "10.0.0"}, {"redis_version": "7.4.0"}],
+)
+@on_virtual_time
+async def test_client_warns_of_a_server_that_may_confirm_early_until_it_can_read_the_setting(redis, info):
+    redis.master.info |= info
+    redis.master.denied = {"CONFIG"}
+    async with connect("redis://old", durability="always") as spill:
+        await write(spill)
+        await asyncio.sleep(5)
+        assert "+config|get" in spill.warnings["SpillSyncUnverified"]
+        assert redis.master.calls["CONFIG"] < 6, "it is seldom tried again"
+        redis.master.denied = set()
+        await asyncio.sleep(10)
+        assert not spill.warnings
+
+
+@on_virtual_time
+async def test_client_need_not_read_the_setting_of_a_server_that_always_waits_for_the_sync(redis):
+    redis.master.denied = {"CONFIG"}
+    async with connect("redis://old", durability="always") as spill:
+        await asyncio.sleep(2)
+        assert not spill.warnings
+
+
+@on_virtual_time
+async def test_client_warns_if_durability_is_always_on_a_server_without_an_append_only_file(redis):
+    redis.master.info["aof_enabled"] = 0
+    async with connect("redis://old?persistence=optional", durability="always") as spill:
+        await asyncio.sleep(2)
+        assert "has no append-only file" in spill.warnings["SpillSyncUnverified"]
 
 
 @on_virtual_time

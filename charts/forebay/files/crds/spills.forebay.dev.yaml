@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:806c4dee0b3cb8a4693402f6e4f5a38856cca82e0c811652d2caebf0eaead618
+    forebay.dev/checksum: sha256:34a2bcc14a4446d21112e38b624c7086a35dfe68919c9e63b98f6584e6f50bb5
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1331,7 +1331,7 @@ spec:
                 description: When a write to Redis counts as complete. With `everysec`, a service waits only for the reply
                   of Redis. A power loss can then lose the last second of entries. An Outfeed queues them again from its disk,
                   but other services lose them, also from a durable subscription. With `always`, a service waits until Redis
-                  has synced the write to disk, which is slower.
+                  has synced the write to disk, which is slower. Your own server then needs `appendfsync always`.
                 type: string
                 enum:
                 - everysec

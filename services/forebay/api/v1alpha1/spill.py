@@ -127,7 +127,8 @@ class SpillSpec(Model):
 
     With `everysec`, a service waits only for the reply of Redis. A power loss can then lose the last second of entries.
     An Outfeed queues them again from its disk, but other services lose them, also from a durable subscription. With
-    `always`, a service waits until Redis has synced the write to disk, which is slower.
+    `always`, a service waits until Redis has synced the write to disk, which is slower. Your own server then needs
+    `appendfsync always`.
     """
     persistence: Persistence = Persistence.REQUIRED
     """Set to `optional` to accept a server without an append-only file, such as a hosted Redis.

@@ -5,24 +5,23 @@ It asks one after another and starts no thread, so a client can be forked, dropp
 
 import time
 from collections.abc import Sequence
-from contextlib import suppress
-from typing import Any
 
 from redis import Redis
 from redis.backoff import NoBackoff
-from redis.exceptions import AuthenticationError, RedisError, ResponseError
+from redis.exceptions import RedisError
 from redis.retry import Retry
 
 from forebay.spill.redis.address import Address, Endpoint
-from forebay.spill.redis.connection import sentinel_arguments
+from forebay.spill.redis.replies import Reply
+from forebay.spill.redis.sentinel_link import ANSWER_SECONDS, Login, Questions, SentinelLink
 from forebay.spill.redis.sentinel_reports import (
-    ANSWER_SECONDS,
+    REPLACING,
     FailoverError,
     MasterReport,
     Stage,
-    describe_problem,
     latest,
     usable_master,
+    without_outdated,
 )
 from forebay.spill.settings import TlsFiles
 
@@ -38,9 +37,9 @@ class BlockingSentinels:
     """The Sentinels of one client."""
 
     def __init__(self, address: Address, tls: TlsFiles, connect_timeout: float) -> None:
-        logins = sentinel_arguments(address, tls, connect_timeout)
-        self._links = [_SentinelLink(endpoint, address.service, logins) for endpoint in address.endpoints]
-        self._epoch = 0
+        self._address = address
+        self._links = [_BlockingLink(endpoint, tls, connect_timeout) for endpoint in address.endpoints]
+        self._master: MasterReport | None = None
         self._waiting_since: float | None = None
         """When the present failover was first awaited. Later commands must not wait for the whole time again."""
 
@@ -48,7 +47,7 @@ class BlockingSentinels:
         """Return the master, after waiting up to `timeout` seconds for a failover. Raises `SpillUnavailableError`."""
         while True:
             try:
-                report = self._find_master()
+                self._master = self._find_master()
             except FailoverError as error:
                 self._waiting_since = self._waiting_since or time.monotonic()
                 if time.monotonic() >= self._waiting_since + timeout:
@@ -56,13 +55,15 @@ class BlockingSentinels:
                 time.sleep(POLL_SECONDS)
             else:
                 self._waiting_since = None
-                self._epoch = report.epoch
-                return report.endpoint
+                return self._master.endpoint
 
     def has_failover_begun(self) -> bool:
         """Return whether a Sentinel reports a failover since the master was last found."""
-        report = latest(_ask([link for link in self._links if not link.is_silent]))
-        return report is not None and (report.epoch, report.stage) > (self._epoch, Stage.SETTLED)
+        reports = self._ask([link for link in self._links if not link.is_silent])
+        report = latest(without_outdated(reports, self._master))
+        if report is None or self._master is None:
+            return False
+        return (report.stage, report.endpoint) != (Stage.SETTLED, self._master.endpoint)
 
     def close(self) -> None:
         """Close all connections. The next question reconnects."""
@@ -71,67 +72,52 @@ class BlockingSentinels:
 
     def _find_master(self) -> MasterReport:
         silent = [link for link in self._links if link.is_silent]
-        reports = _ask([link for link in self._links if link not in silent])
+        reports = self._ask([link for link in self._links if link not in silent])
         if all(report.is_down for report in reports):
-            reports += _ask(silent)
-        return usable_master(reports, {link.endpoint: link.problem for link in self._links})
+            reports += self._ask(silent)
+        report = usable_master(reports, {link.endpoint: link.problem for link in self._links})
+        if report.stage is not Stage.SETTLED:  # A job does not learn which replicas have its writes.
+            raise FailoverError(REPLACING.format(report.endpoint))
+        return report
+
+    def _ask(self, links: Sequence["_BlockingLink"]) -> list[MasterReport]:
+        return [report for link in links if (report := link.ask(self._address))]
 
 
-class _SentinelLink:
+class _BlockingLink(SentinelLink):
     """The connection to one Sentinel."""
 
-    def __init__(self, endpoint: Endpoint, service: str, logins: Sequence[dict[str, Any]]) -> None:
-        self.endpoint = endpoint
-        self.problem = ""
-        self._service = service
-        own = [each for each in logins if (each["host"], each["port"]) == endpoint]
-        self._clients = [Redis(retry=Retry(NoBackoff(), 0), **arguments) for arguments in own]
+    _client: Redis | None = None
 
     @property
     def is_silent(self) -> bool:
         return time.monotonic() < _silent_until.get(self.endpoint, 0.0)
 
-    def ask(self) -> MasterReport | None:
+    def ask(self, address: Address) -> MasterReport | None:
         asked_at = time.monotonic()
-        self.problem = ""
-        report = self._try_logins()
+        report = None
+        logins, questions = self._begin(address)
+        for login in logins:
+            try:
+                report = self._answered(login, address.service, questions, self._send(login, questions))
+                break
+            except (RedisError, OSError) as error:
+                self.close()
+                if not self._failed(error):
+                    break
         # A late report is worth the wait: without it, the job could miss a failover.
         waited_in_vain = report is None and time.monotonic() - asked_at > ANSWER_SECONDS
         _silent_until[self.endpoint] = time.monotonic() + SKIP_SECONDS if waited_in_vain else 0.0
         return report
 
     def close(self) -> None:
-        for client in self._clients:
+        client, self._client = self._client, None
+        if client:
             client.close()
 
-    def _try_logins(self) -> MasterReport | None:
-        for client in list(self._clients):
-            try:
-                report = _read_report(client, self._service)
-            except (AuthenticationError, ResponseError) as error:
-                self.problem = self.problem or str(error)
-                continue
-            except (RedisError, OSError) as error:
-                self.problem = self.problem or str(error)
-                return None
-            self._clients.remove(client)
-            self._clients.insert(0, client)
-            self.problem = describe_problem(report, self._service)
-            return report
-        return None
-
-
-def _ask(links: Sequence[_SentinelLink]) -> list[MasterReport]:
-    return [report for link in links if (report := link.ask())]
-
-
-def _read_report(client: Redis, service: str) -> MasterReport | None:
-    masters: Any = client.sentinel_masters()
-    if service not in masters:
-        return None
-    report = MasterReport.parse(masters[service])
-    if report.stage is Stage.PROMOTED:
-        with suppress(ResponseError):
-            found = client.execute_command("SENTINEL", "GET-MASTER-ADDR-BY-NAME", service)  # type: ignore[no-untyped-call]
-            return report.with_promoted(found)
-    return report
+    def _send(self, login: Login, questions: Questions) -> list[Reply]:
+        self._client = self._client or Redis(retry=Retry(NoBackoff(), 0), **login)
+        pipeline = self._client.pipeline(transaction=False)
+        for question in questions:
+            pipeline.execute_command(*question)  # type: ignore[no-untyped-call]
+        return pipeline.execute(raise_on_error=False)

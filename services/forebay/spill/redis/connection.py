@@ -7,7 +7,7 @@ connection, and a lease is tied to one server process, so this connection never 
 import asyncio
 import ssl
 from collections import deque
-from collections.abc import Callable, Coroutine, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
 from functools import lru_cache
 from typing import Any
 
@@ -28,6 +28,8 @@ KEEPALIVE_SECONDS = 2.0
 """Interval of the commands that keep a server or proxy from closing a connection as idle."""
 WRITE_BYTES = 16 << 10
 """Size up to which the commands of a batch share one write to the socket."""
+
+Send = Callable[[Sequence[Command]], Awaitable[list[Reply]]]
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -186,8 +188,8 @@ def tls_arguments(address: Address, files: TlsFiles) -> dict[str, Any]:
     return {"ssl_ca_certs": ca_file, "ssl_certfile": certificate, "ssl_keyfile": key}
 
 
-def sentinel_arguments(address: Address, files: TlsFiles, timeout: float) -> list[dict[str, Any]]:
-    """Return the arguments of the Sentinel clients to try, in order.
+def sentinel_arguments(address: Address, endpoint: Endpoint, files: TlsFiles, timeout: float) -> list[dict[str, Any]]:
+    """Return the arguments of the clients to try for a Sentinel, in order.
 
     Without credentials of their own, Sentinels either share the master's or require none.
     """
@@ -200,7 +202,7 @@ def sentinel_arguments(address: Address, files: TlsFiles, timeout: float) -> lis
         logins = [{"username": options.sentinel_username or None, "password": options.sentinel_password}]
     elif address.password:
         logins.insert(0, {"username": address.username, "password": address.password})
-    return [{"host": host, "port": port, **common, **login} for login in logins for host, port in address.endpoints]
+    return [{"host": endpoint.host, "port": endpoint.port, **common, **login} for login in logins]
 
 
 def check_ca_bundle(pem: str) -> None:

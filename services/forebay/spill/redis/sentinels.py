@@ -4,17 +4,17 @@ import asyncio
 import math
 import time
 from contextlib import suppress
-from typing import Any
 
 from redis.asyncio import Redis
 from redis.asyncio.retry import Retry
 from redis.backoff import NoBackoff
-from redis.exceptions import RedisError, ResponseError
+from redis.exceptions import RedisError
 
 from forebay.runtime.tasks import finished
 from forebay.spill.redis.address import Address, Endpoint
-from forebay.spill.redis.connection import sentinel_arguments
-from forebay.spill.redis.sentinel_reports import ANSWER_SECONDS, MasterReport, Stage, describe_problem, usable_master
+from forebay.spill.redis.replies import Reply
+from forebay.spill.redis.sentinel_link import ANSWER_SECONDS, Login, Questions, SentinelLink
+from forebay.spill.redis.sentinel_reports import MasterReport, latest, usable_master, without_outdated
 from forebay.spill.redis.tcp import TcpConnection, TlsConnection
 from forebay.spill.settings import SpillSettings
 
@@ -30,9 +30,9 @@ class Sentinels:
     def __init__(self, address: Address, settings: SpillSettings) -> None:
         self.address = address
         """Its credentials apply to the next connection."""
-        self.epoch = 0
-        """The configuration epoch in which the current master was last reported."""
-        self._links = [_SentinelLink(endpoint, settings) for endpoint in address.endpoints]
+        self._master: MasterReport | None = None
+        """The last report that was believed."""
+        self._links = [_AsyncLink(endpoint, settings) for endpoint in address.endpoints]
         self._failover_seen_at = -math.inf
 
     @property
@@ -45,7 +45,7 @@ class Sentinels:
         self._failover_seen_at = time.monotonic()
 
     async def survey(self, *, include_silent: bool) -> list[MasterReport]:
-        """Return the reports that arrive in time. Silent Sentinels are awaited only with `include_silent`."""
+        """Return the current reports that arrive in time. Silent Sentinels are awaited only with `include_silent`."""
         questions = {link: link.ask(self.address) for link in self._links if include_silent or link.is_due}
         awaited = {link: question for link, question in questions.items() if include_silent or not link.is_silent}
         if awaited:
@@ -53,17 +53,18 @@ class Sentinels:
         for link, question in awaited.items():
             if not question.done():
                 link.is_silent = True
-        return _reports(list(awaited.values()))
+        reports = without_outdated(_reports(list(awaited.values())), self._master)
+        self._master = latest(reports) or self._master
+        return reports
 
     async def find_master(self) -> Endpoint:
-        """Return the master. Raises `SpillUnavailableError` if there is none, and `FailoverError` during a failover."""
+        """Return the master. Raises `SpillUnavailableError` if there is none."""
         questions = [link.ask(self.address) for link in self._links]
         _, pending = await asyncio.wait(questions, timeout=ANSWER_SECONDS)
         while pending and all(report.is_down for report in _reports(questions)):
             _, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
-        report = usable_master(_reports(questions), {link.endpoint: link.problem for link in self._links})
-        self.epoch = report.epoch
-        return report.endpoint
+        self._master = usable_master(_reports(questions), {link.endpoint: link.problem for link in self._links})
+        return self._master.endpoint
 
     async def close(self) -> None:
         """Close all connections."""
@@ -75,14 +76,12 @@ def _reports(questions: list[Question]) -> list[MasterReport]:
     return [each for each in answers if each]
 
 
-class _SentinelLink:
+class _AsyncLink(SentinelLink):
     """The connection to one Sentinel, with at most one open question."""
 
     def __init__(self, endpoint: Endpoint, settings: SpillSettings) -> None:
-        self.endpoint = endpoint
+        super().__init__(endpoint, settings.tls, settings.connect_timeout)
         self.is_silent = False
-        self.problem = ""
-        self._settings = settings
         self._client: Redis | None = None
         self._question: Question | None = None
         self._asked_at = -math.inf
@@ -104,27 +103,30 @@ class _SentinelLink:
         await self._disconnect()
 
     async def _ask(self, address: Address) -> MasterReport | None:
-        self.problem = ""
-        report = await self._try(self._client, address.service) if self._client else None
-        for arguments in sentinel_arguments(address, self._settings.tls, self._settings.connect_timeout):
-            if self._client is None and (arguments["host"], arguments["port"]) == self.endpoint:
-                self._client = _new_client(arguments)
-                report = await self._try(self._client, address.service)
+        report = None
+        logins, questions = self._begin(address)
+        for login in logins:
+            try:
+                report = self._answered(login, address.service, questions, await self._send(login, questions))
+                break
+            except (RedisError, OSError) as error:
+                await self._disconnect()
+                if not self._failed(error):
+                    break
         self.is_silent = report is None or time.monotonic() - self._asked_at > ANSWER_SECONDS
         return report
 
-    async def _try(self, client: Redis, service: str) -> MasterReport | None:
-        """Return the Sentinel's report, if it has one. After an error, disconnect."""
-        seconds = 2 * self._settings.connect_timeout  # to connect, and to answer
+    async def _send(self, login: Login, questions: Questions) -> list[Reply]:
+        self._client = self._client or _new_client(login)
+        pipeline = self._client.pipeline(transaction=False)
+        for question in questions:
+            pipeline.execute_command(*question)
+        seconds = 2 * self._connect_timeout  # to connect, and to answer
         try:
             async with asyncio.timeout(seconds):
-                report = await _read_report(client, service)
-        except (RedisError, OSError) as error:
-            self.problem = self.problem or str(error) or f"no answer within {seconds:g} s"
-            await self._disconnect()
-            return None
-        self.problem = describe_problem(report, service)
-        return report
+                return await pipeline.execute(raise_on_error=False)
+        except TimeoutError:
+            raise TimeoutError(f"no answer within {seconds:g} s") from None
 
     async def _disconnect(self) -> None:
         client, self._client = self._client, None
@@ -133,22 +135,9 @@ class _SentinelLink:
                 await finished(client.aclose())
 
 
-def _new_client(arguments: dict[str, Any]) -> Redis:
+def _new_client(arguments: Login) -> Redis:
     # With `socket_timeout`, redis-py can lose a cancellation on Python 3.11.
     # See https://github.com/python/cpython/issues/86296.
     client = Redis(retry=Retry(NoBackoff(), 0), **arguments | {"socket_timeout": None})
     client.connection_pool.connection_class = TlsConnection if arguments.get("ssl") else TcpConnection
     return client
-
-
-async def _read_report(client: Redis, service: str) -> MasterReport | None:
-    masters: Any = await client.sentinel_masters()
-    if service not in masters:
-        return None
-    report = MasterReport.parse(masters[service])
-    if report.stage is Stage.PROMOTED:
-        with suppress(ResponseError):
-            command = ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", service)
-            found = await client.execute_command(*command)  # type: ignore[no-untyped-call]
-            return report.with_promoted(found)
-    return report

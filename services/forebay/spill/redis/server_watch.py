@@ -16,18 +16,27 @@ from forebay.util.spill_usage import REWRITE_REASON, VOLUME_REMEDY
 
 FAILOVER_REASON = "SpillFailoverUnsafe"
 SYNC_REASON = "SpillSyncSlow"
+UNVERIFIED_REASON = "SpillSyncUnverified"
 
 
 class ServerWatch:
     """Keeps the latest findings of all servers."""
 
     def __init__(self, topology: Topology, *, always_durable: bool) -> None:
-        self.warnings: dict[str, str] = {}
-        """The message for each reason."""
         self.disk_problem = ""
         """Set while a server cannot save, and therefore refuses all writes."""
+        self._disk_warnings: dict[str, str] = {}
         self._topology = topology
         self._always_durable = always_durable
+
+    @property
+    def warnings(self) -> dict[str, str]:
+        """The message for each reason. A failover's risk shows before the first write that it concerns is confirmed."""
+        found = dict(self._disk_warnings)
+        for server in self._topology.servers():
+            if server.available and (risk := server.session().failover_risk):
+                found[FAILOVER_REASON] = f"a planned failover can lose confirmed writes, because {risk}"
+        return found
 
     async def run(self) -> NoReturn:
         """Examine the servers until cancelled."""
@@ -41,23 +50,34 @@ class ServerWatch:
                     if persistence.get("aof_last_write_status") == "err":
                         disk_problem = f"{server} cannot write its append-only file: {VOLUME_REMEDY}"
                     warnings |= await self._warnings_of(server, persistence)
-            self.warnings = warnings
+            self._disk_warnings = warnings
             self.disk_problem = disk_problem
 
     async def _warnings_of(self, server: RedisServer, persistence: dict[str, str]) -> dict[str, str]:
-        session = server.session()
         found = {}
         if persistence.get("aof_last_bgrewrite_status") == "err":
             problem = f"{server} could not rewrite its append-only file, which grows until all writes fail"
             found[REWRITE_REASON] = f"{problem}: {VOLUME_REMEDY}"
-        if risk := session.failover_risk:
-            found[FAILOVER_REASON] = f"a planned failover can lose the last confirmed writes, because {risk}"
-        if self._always_durable and await session.syncs_slowly():
-            problem = (
-                f"spec.durability is always, but {server} syncs about once a second, so writes are slow or unsynced"
-            )
-            found[SYNC_REASON] = f"{problem}: set appendfsync to always on the server, or spec.durability to everysec"
+        if self._always_durable:
+            found |= await _sync_warnings(server, has_log=persistence.get("aof_enabled") != "0")
         return found
+
+
+async def _sync_warnings(server: RedisServer, *, has_log: bool) -> dict[str, str]:
+    """Return the warning of a server on which `durability: always` is slow, or cannot be shown to hold."""
+    session = server.session()
+    appendfsync = await session.appendfsync()
+    but = f"spec.durability is always, but {server}"
+    otherwise = "or set spec.durability to everysec"
+    if not has_log:
+        return {UNVERIFIED_REASON: f"{but} has no append-only file: set appendonly to yes on the server, {otherwise}"}
+    if appendfsync not in ("always", ""):
+        problem = f"{but} has appendfsync {appendfsync}, so writes are slow or unsynced"
+        return {SYNC_REASON: f"{problem}: set appendfsync to always on the server, {otherwise}"}
+    if not (appendfsync or session.waits_for_syncs):
+        problem = f"{but} hides its appendfsync, and can confirm writes before they are synced unless that is always"
+        return {UNVERIFIED_REASON: f"{problem}: grant the Redis user +config|get, {otherwise}"}
+    return {}
 
 
 async def _read_persistence(server: RedisServer) -> dict[str, str]:

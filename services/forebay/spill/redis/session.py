@@ -1,6 +1,7 @@
 """A set of connections to one Redis server process, and the checks that the server can store a backlog safely."""
 
 import asyncio
+import math
 import time
 from collections.abc import Callable, Sequence
 from enum import Enum
@@ -10,11 +11,12 @@ from redis.exceptions import AuthenticationError, RedisError, ResponseError
 
 from forebay.spill.errors import SpillCheckError, SpillUnavailableError
 from forebay.spill.redis.address import Address, Deployment, Endpoint
-from forebay.spill.redis.connection import PipelinedConnection, new_connection
-from forebay.spill.redis.failover_guard import FailoverGuard, Send
+from forebay.spill.redis.connection import PipelinedConnection, Send, new_connection
 from forebay.spill.redis.replies import Reply, parse_info
 from forebay.spill.redis.scripts import Command
+from forebay.spill.redis.sentinel_link import DENIED_SECONDS
 from forebay.spill.redis.sentinels import Sentinels
+from forebay.spill.redis.write_guard import ReplicatedWriteGuard
 from forebay.spill.settings import SpillSettings
 
 WAITAOF_TIMEOUT = 10.0
@@ -26,6 +28,8 @@ ACL_REMEDY = "allow the user to run INFO, EVAL, EVALSHA, WAITAOF and all stream 
 MINIMUM_VERSION = (7, 2)
 MINIMUM_WITHOUT_AOF = (7, 0)
 """The scripts declare flags, which older servers do not know."""
+EXACT_WAITAOF_VERSION = (8, 0)
+"""Valkey and an older Redis can answer WAITAOF before the sync: https://github.com/redis/redis/pull/13793."""
 OPT_OUT = "or accept that with persistence: optional in the Spill"
 READS = frozenset(
     {
@@ -71,7 +75,9 @@ class RedisSession:
         """`on_ended` is called when the session ends, before any waiting caller is woken."""
         self.run_id = ""
         """ID of the server process, which changes with every restart."""
-        self._shows_settings = False
+        self.waits_for_syncs = False
+        """Whether a synced write is known to wait for the disk, whatever `appendfsync` is."""
+        self._settings_denied_at = -math.inf
         self._slow_syncs = 0
         self.lost: asyncio.Future[SpillUnavailableError] = asyncio.get_running_loop().create_future()
         """Completes with the reason when the session ends."""
@@ -83,7 +89,9 @@ class RedisSession:
         ]
         self._append, self._work, self._fence = self._connections
         self._read: Send = partial(self._run, self._work)
-        self._guard = FailoverGuard(sentinels, endpoint, self._read, self.fail) if sentinels and endpoint else None
+        self._guard = (
+            ReplicatedWriteGuard(sentinels, endpoint, self._read, self.fail) if sentinels and endpoint else None
+        )
         self._send_work = self._writer(self._work, is_synced=False)
         self._send_append = self._writer(self._append, is_synced=settings.durability == "always" and address.persistent)
 
@@ -101,12 +109,17 @@ class RedisSession:
         """Why a planned Sentinel failover could lose confirmed writes at present, or ""."""
         return self._guard.risk if self._guard else ""
 
-    async def syncs_slowly(self) -> bool:
-        """Return whether the server syncs only about once a second. Raises `SpillUnavailableError`."""
-        if not self._shows_settings:
-            return self._slow_syncs >= SLOW_SYNCS
-        (reply,) = await self._read([("CONFIG", "GET", "appendfsync")])
-        return _setting(reply) == "everysec"
+    async def appendfsync(self) -> str:
+        """Return the server's setting, or "" if it is hidden and slow syncs do not reveal it.
+
+        Raises `SpillUnavailableError`.
+        """
+        if time.monotonic() >= self._settings_denied_at + DENIED_SECONDS:
+            (reply,) = await self._read([("CONFIG", "GET", "appendfsync")])
+            if setting := _setting(reply):
+                return setting
+            self._settings_denied_at = time.monotonic()
+        return "everysec" if self._slow_syncs >= SLOW_SYNCS else ""
 
     async def _run(self, connection: PipelinedConnection, commands: Sequence[Command]) -> list[Reply]:
         return await connection.run(commands, self._settings.answer_timeout)
@@ -194,7 +207,8 @@ class RedisSession:
         appendfsync, waited = await connection.run(commands, self._settings.connect_timeout)
         if isinstance(waited, ResponseError):
             raise SpillCheckError("acl", str(waited), ACL_REMEDY)
-        self._shows_settings = bool(_setting(appendfsync))
+        is_valkey = "valkey_version" in info
+        self.waits_for_syncs = not is_valkey and _numbers(info["redis_version"]) >= EXACT_WAITAOF_VERSION
         check_sync(_setting(appendfsync))
         return info["run_id"]
 

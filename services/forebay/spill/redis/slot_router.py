@@ -8,7 +8,15 @@ import asyncio
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from redis.exceptions import AskError, MovedError, NoScriptError, ReadOnlyError, ResponseError, TryAgainError
+from redis.exceptions import (
+    AskError,
+    ClusterDownError,
+    MovedError,
+    NoScriptError,
+    ReadOnlyError,
+    ResponseError,
+    TryAgainError,
+)
 
 from forebay.spill.errors import RELOAD_REMEDY, LeaseLostError, SpillError, SpillUnavailableError
 from forebay.spill.metrics import SpillMetrics
@@ -67,6 +75,9 @@ class SlotRouter:
             done = next((at for at, reply in enumerate(batch) if isinstance(reply, RETRYABLE)), len(batch))
             replies += batch[:done]
             if done == len(batch):
+                if batch and isinstance(batch[-1], ClusterDownError):
+                    # A server that is cut off, or has lost its state, cannot name the slot's new master.
+                    self._topology.refresh()
                 self._metrics.batches += 1
                 self._metrics.script_seconds += asyncio.get_running_loop().time() - began
                 return BatchResult(replies, server, session)

@@ -4,8 +4,10 @@ The cluster map is our own because each master needs a `RedisServer`, whose run 
 """
 
 import asyncio
+from collections import deque
 from collections.abc import Collection
 from contextlib import suppress
+from itertools import chain
 from typing import Protocol
 
 from redis.exceptions import NoPermissionError, RedisError, ResponseError
@@ -14,6 +16,7 @@ from forebay.runtime import Supervisor
 from forebay.spill.errors import SpillCheckError, SpillUnavailableError
 from forebay.spill.redis.address import Address, Deployment, Endpoint
 from forebay.spill.redis.connection import new_connection
+from forebay.spill.redis.replies import Reply
 from forebay.spill.redis.sentinels import Sentinels
 from forebay.spill.redis.server import RedisServer, SessionListener
 from forebay.spill.settings import RESTART, SpillSettings
@@ -21,6 +24,9 @@ from forebay.spill.settings import RESTART, SpillSettings
 SLOTS = 16384
 REFRESH_INTERVAL = 0.5
 """Seconds between refreshes of the slot map while it is stale or a master is unavailable."""
+
+SlotMap = dict[range, list[Endpoint]]
+"""The master of each range of slots, followed by its replicas."""
 
 
 class Topology(Protocol):
@@ -37,6 +43,9 @@ class Topology(Protocol):
 
     def moved(self, slot: int, server: RedisServer) -> None:
         """Record that a slot has moved to `server`."""
+
+    def refresh(self) -> None:
+        """Read the slot map again soon."""
 
     def authenticate(self, address: Address) -> None:
         """Use the credentials of `address` from the next connection on."""
@@ -75,6 +84,9 @@ class SingleTopology:
     def moved(self, slot: int, server: RedisServer) -> None:
         """Do nothing, because slots never move."""
 
+    def refresh(self) -> None:
+        """Do nothing, because there is no slot map."""
+
     def authenticate(self, address: Address) -> None:
         """Use new credentials for the server and the Sentinels."""
         self._address = address
@@ -103,6 +115,8 @@ class ClusterTopology:
         self._listener = listener
         self._slots: list[RedisServer | None] = [None] * SLOTS
         self._servers: dict[Endpoint, RedisServer] = {}
+        self._nodes = deque(address.endpoints)
+        """The nodes to ask for the slot map. They take turns, because any of them can have an outdated one."""
         self._error: SpillUnavailableError | SpillCheckError = SpillUnavailableError("not connected to the cluster yet")
         self._stale = asyncio.Event()
         self._stale.set()
@@ -113,6 +127,7 @@ class ClusterTopology:
         """Return the master of a slot."""
         server = self._slots[slot]
         if server is None:
+            self.refresh()
             raise self._error
         return server
 
@@ -129,6 +144,10 @@ class ClusterTopology:
     def moved(self, slot: int, server: RedisServer) -> None:
         """Update one slot now, and schedule a refresh of the whole map."""
         self._slots[slot] = server
+        self.refresh()
+
+    def refresh(self) -> None:
+        """Schedule a refresh of the slot map."""
         self._stale.set()
 
     def authenticate(self, address: Address) -> None:
@@ -161,33 +180,40 @@ class ClusterTopology:
             except (SpillUnavailableError, SpillCheckError) as error:
                 self._error = error
                 self._stale.set()
-                self._report(error)
-                await asyncio.sleep(REFRESH_INTERVAL)
+                if not self._servers:
+                    self._listener.left(None, error)
+            await asyncio.sleep(REFRESH_INTERVAL)
 
-    def _report(self, error: SpillUnavailableError | SpillCheckError) -> None:
-        if not self._servers:
-            self._listener.left(None, error)
-
-    async def _apply(self, slots: dict[range, Endpoint]) -> None:
-        wanted = set(slots.values())
-        removed = [self._servers.pop(endpoint) for endpoint in set(self._servers) - wanted]
+    async def _apply(self, slots: SlotMap) -> None:
+        masters = {master for master, *_ in slots.values()}
+        removed = [self._servers.pop(endpoint) for endpoint in set(self._servers) - masters]
         fresh: list[RedisServer | None] = [None] * SLOTS
-        for covered, endpoint in slots.items():
-            fresh[covered.start : covered.stop] = [self.at(endpoint)] * len(covered)
+        for covered, (master, *_) in slots.items():
+            fresh[covered.start : covered.stop] = [self.at(master)] * len(covered)
         self._slots = fresh
+        nodes = dict.fromkeys(chain(self._address.endpoints, *slots.values()))
+        self._nodes = deque(node for node in dict.fromkeys((*self._nodes, *nodes)) if node in nodes)
         self._error = SpillUnavailableError("the cluster has no master for a slot")
         await asyncio.gather(*(server.close() for server in removed))
 
-    async def _fetch_slots(self) -> dict[range, Endpoint]:
-        error = self._error
-        for endpoint in dict.fromkeys((*self._servers, *self._address.endpoints)):
+    async def _fetch_slots(self) -> SlotMap:
+        """Return the next node's map if it is complete, and otherwise the most complete one."""
+        best: SlotMap = {}
+        errors: list[SpillUnavailableError | SpillCheckError] = []
+        for _ in range(len(self._nodes)):
+            endpoint = self._nodes[0]
+            self._nodes.rotate(-1)
             try:
-                return await self._query_slots(endpoint)
-            except SpillUnavailableError as failure:
-                error = failure
-        raise error
+                best = max(best, await self._query_slots(endpoint), key=_count_slots)
+            except (SpillUnavailableError, SpillCheckError) as error:
+                errors.append(error)
+            if _count_slots(best) == SLOTS:
+                break
+        if not best:
+            raise max(errors, key=lambda error: isinstance(error, SpillCheckError))
+        return best
 
-    async def _query_slots(self, endpoint: Endpoint) -> dict[range, Endpoint]:
+    async def _query_slots(self, endpoint: Endpoint) -> SlotMap:
         connection = new_connection(self._address, endpoint, self._settings)
         try:
             async with asyncio.timeout(self._settings.connect_timeout):
@@ -202,13 +228,18 @@ class ClusterTopology:
             raise SpillUnavailableError(f"cannot read the cluster's slot map from {endpoint}: {error}") from error
         finally:
             await connection.disconnect(nowait=True)
+        if not reply:
+            raise SpillUnavailableError(f"{endpoint} knows no slots: create the cluster, or add this node to it")
         return _parse_slots(reply, endpoint)
 
 
-def _parse_slots(reply: list[list[object]], asked: Endpoint) -> dict[range, Endpoint]:
-    """Convert a reply to CLUSTER SLOTS. A master without a host is on the host that was queried."""
-    slots = {}
-    for first, last, master, *_ in reply:
-        host, port = master[:2]  # type: ignore[index]
-        slots[range(first, last + 1)] = Endpoint(host.decode() if host else asked.host, port)  # type: ignore[call-overload,operator]
-    return slots
+def _parse_slots(reply: Reply, asked: Endpoint) -> SlotMap:
+    """Convert a reply to CLUSTER SLOTS. A node without a host is on the host that was queried."""
+    return {
+        range(first, last + 1): [Endpoint(host.decode() if host else asked.host, port) for host, port, *_ in nodes]
+        for first, last, *nodes in reply
+    }
+
+
+def _count_slots(slots: SlotMap) -> int:
+    return sum(map(len, slots))
