@@ -166,7 +166,7 @@ test-lockdown: ## Run the tour with enforced NetworkPolicies, and lose a node, o
 test-schedules: venv ## Simulate COUNT fault schedules of a mirrored Store (default 10,000), from the seed FIRST
 	cd tests && "$(abspath $(BIN))/python" -m support.store.simulation.schedule $(or $(FIRST),0) $(or $(COUNT),10000)
 
-WORKLOAD_AREAS = $(or $(AREA),store outfeed announcer router conduit system)
+WORKLOAD_AREAS = $(or $(AREA),store outfeed announcer router conduit redis system)
 
 .PHONY: test-workloads
 test-workloads: $(WORKLOAD_AREAS:%=workloads-%) ## Run COUNT workloads (Store 200, system 100, others 50) from the seed FIRST; AREA selects one (root)
@@ -178,6 +178,10 @@ workloads-store: venv
 .PHONY: workloads-system
 workloads-system: venv
 	cd tests && "$(abspath $(BIN))/python" -m support.workload.system $(or $(FIRST),0) $(or $(COUNT),100) $(AGAINST)
+
+.PHONY: workloads-redis
+workloads-redis: venv
+	cd tests && "$(abspath $(BIN))/python" -m support.workload.redis_operations $(or $(FIRST),0) $(or $(COUNT),50)
 
 workloads-%: venv
 	cd tests && "$(abspath $(BIN))/python" -m support.workload $* $(or $(FIRST),0) $(or $(COUNT),50)

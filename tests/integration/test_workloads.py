@@ -13,6 +13,7 @@ from support.common.processes import die_with_parent
 from support.suite.cases import long_except
 from support.workload.conduit_apps import plan as conduit_plan
 from support.workload.conduit_apps.ledger import Batch, Ledger
+from support.workload.redis_operations import plan as redis_plan
 from support.workload.system import bulk, plan
 from support.workload.system.archive import ArchiveWithoutJvm
 from support.workload.system.ordering import OrderingKeys
@@ -24,6 +25,8 @@ FAILED_SEEDS = (15, 95)
 """Seeds that have failed before, which every run of CI repeats."""
 CONDUIT_SEEDS = (17, 42, 61, 86, 2, 9, 69)
 """Every run of CI has the first, and the next three, which have failed before."""
+REDIS_SEEDS = (13, 3, 6, 7)
+"""Together they have every operation. Every run of CI has the first."""
 
 
 def run_workload(module, *arguments):
@@ -49,6 +52,18 @@ def test_a_service_loses_nothing_in_planned_failovers_of_its_spill(service):
     if os.geteuid():
         missing("mounting a tmpfs needs root")
     run_workload("support.workload", service, "failovers")
+
+
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("seed", long_except(REDIS_SEEDS[:1], REDIS_SEEDS, "a further seed"))
+def test_a_spill_keeps_confirmed_samples_and_resumes_through_redis_operations(seed):
+    run_workload("support.workload.redis_operations", seed, 1)
+
+
+def test_the_seeds_of_a_spill_cover_every_redis_operation():
+    plans = [redis_plan.make_plan(seed) for seed in REDIS_SEEDS]
+    for deployment, operations in redis_plan.OPERATIONS.items():
+        assert {step.operation for each in plans for step in each.steps[deployment]} == set(operations)
 
 
 @pytest.mark.timeout(600)
