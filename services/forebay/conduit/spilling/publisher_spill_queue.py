@@ -198,6 +198,13 @@ class PublisherSpillQueue:
         """Whether the write buffer has space, and either Redis is usable or the buffer is empty."""
         return self._incoming_bytes < self.limit and (self.usable or not self._incoming)
 
+    @property
+    def awaits_suspended_peer(self) -> bool:
+        """Whether only a suspended peer keeps it from reading on. Redis returns a segment when the last is settled."""
+        if self._read or not (self.usable and self._stored and self._sent):
+            return False
+        return not self._sent[0].receipt.settled and not self._sent[-1].receipt.connected_obstacle()
+
     def obstacle(self) -> Obstacle | None:
         """Return what to wait for until the queue is settled."""
         return None if self.settled else Obstacle(self._settling)

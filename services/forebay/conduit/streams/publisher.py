@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from forebay.conduit.streams.attachments import Quota
 from forebay.conduit.streams.outcomes import BatchOutcome
+from forebay.protocols.conduit.audience import POLL_INTERVAL
 from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.errors import ConduitError, SampleTooLargeError, UnknownPublisherError, WindowFullError
 from forebay.protocols.conduit.transport.watches import until_clear
@@ -79,7 +80,7 @@ class Publisher:
     async def outcome(self, position: int, *, skip_suspended: bool) -> AttemptOutcome:
         """Like `drained`, without waiting for suspended peers. Return the outcome of the samples from `position`."""
         if self._spill_queue:
-            await self._until_clear(self._spill_queue.sending_obstacle)
+            await self._until_sent(self._spill_queue, skip_suspended=skip_suspended)
         self._check_exists()
         receipt = self.handle.flush(position)
         while True:
@@ -89,6 +90,17 @@ class Publisher:
             # A peer may have resumed meanwhile.
             if not receipt.connected_obstacle():
                 return self._runtime.core.outcome(self.handle.number, position, skip_suspended=skip_suspended)
+
+    async def _until_sent(self, spill_queue: PublisherSpillQueue, *, skip_suspended: bool) -> None:
+        while spill_queue.busy:
+            with suppress(TimeoutError):
+                async with asyncio.timeout(POLL_INTERVAL if skip_suspended else None):
+                    await self._until_clear(spill_queue.sending_obstacle)
+                    return
+            self._check_exists()
+            if spill_queue.awaits_suspended_peer:
+                self._runtime.core.end_skipped_sessions(self.handle.number)
+                self._runtime.advance()
 
     async def _until_taken_locally(self) -> None:
         await self._until_clear(lambda: self._runtime.core.local_obstacle(self.handle.settings.rid))

@@ -232,6 +232,15 @@ class Node:
         """Return the outcome of the samples from `position`, once their receipt has no `connected_obstacle`."""
         return self._publisher_manager.outcome(publisher, position, skip_suspended=skip_suspended)
 
+    def end_skipped_sessions(self, publisher: int) -> None:
+        """End the suspended sessions that a publisher can do without, if it has a connected subscriber."""
+        targets = self.declarations.own.targets(self.publisher(publisher).settings.rid)
+        peers = [self.declarations.remotes[index].peer for index in targets.peers]
+        if targets.own or any(peer.connected for peer in peers):
+            for peer in filter(targets.may_skip, peers):
+                peer.expire("the suspended session held up other subscribers", CloseReason.OK)
+            self.wake()
+
     def held_writes(self) -> list[Write]:
         """Return the writes that are waiting for their publisher's route, and so are on no conduit yet."""
         return self._publisher_manager.held_writes()

@@ -177,6 +177,21 @@ def test_peer_that_was_suspended_before_the_first_use_of_a_uri_causes_no_repetit
     assert (plant.obstacle(skip=True), plant.outcome(skip=True), plant.lost) == ("", AttemptOutcome(3), 3)
 
 
+def test_only_skipped_sessions_are_ended_and_only_for_a_connected_subscriber(plant):
+    def sessions_after_ending():
+        plant.hub.node.end_skipped_sessions(plant.publisher)
+        plant.net.pump(plant.hub.sim)
+        return {each.address for each in plant.hub.node.sessions.peers}
+
+    plant.device("dead")
+    plant.gateway("alarms", OVENS)
+    plant.crash("dead", 0)
+    plant.crash("alarms", SUSPENDED)
+    assert sessions_after_ending() == {"dead", "alarms"}
+    plant.device("healthy")
+    assert sessions_after_ending() == {"alarms", "healthy"}
+
+
 def test_suspended_gateway_is_never_skipped(plant):
     plant.gateway("archive", ALL)
     alarms = plant.gateway("alarms", OVENS)
