@@ -3,7 +3,7 @@
 - Batches without an outcome are resent before new ones, and marked `again`, because they may have been published.
 - Samples that a lost attachment had accepted are not resent. Their outcome is unknown, so `drained` reports them.
 - `deliver` repeats its samples if the attachment has ended meanwhile, or any sample was lost. Otherwise it repeats them
-  from the first that no subscriber took.
+  from the first that no subscriber took. With `skip_suspended`, the node decides which losses need a repetition.
 - After a cut that a proxy's size limit may have caused, batches are resent one at a time. A batch that a proxy keeps
   refusing is given up, because it would block all later ones.
 """
@@ -27,7 +27,13 @@ from forebay.client.resending import Resending, may_be_cut, may_be_too_large
 from forebay.client.size_probe import probe_size
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
-from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE, Audience, next_attempt_size
+from forebay.protocols.conduit.audience import (
+    POLL_INTERVAL,
+    UNRELIABLE,
+    Audience,
+    describe_suspension,
+    next_attempt_size,
+)
 from forebay.protocols.conduit.errors import SamplesLostError
 from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.runtime.ending import hand_over, is_successful, log_unfinished
@@ -96,6 +102,7 @@ class Publisher:
         self._discarded = 0
         """The part of `unmatched` that the current attachment has reported after the outcomes."""
         self._unmatched_warning = UnmatchedWarning()
+        self._has_warned_of_old_node = False
         self._stub: ConduitServiceStub
         self._request = request
         self._forget = forget
@@ -204,7 +211,7 @@ class Publisher:
         with service_errors(channel_of(self._stub)):
             return (await self._stub.GetPublisher(request, timeout=TIMEOUT)).matched
 
-    async def deliver(self, samples: Sequence[bytes], *, durable: bool = False) -> int:
+    async def deliver(self, samples: Sequence[bytes], *, durable: bool = False, skip_suspended: bool = False) -> int:
         """Publish samples until a subscription has taken each into its queue. They may arrive more than once.
 
         This waits while there is an `obstacle`, and repeats the samples if their outcome is unknown, so limit it with
@@ -213,6 +220,9 @@ class Publisher:
         Args:
             samples: The payloads.
             durable: Whether a durable subscription must have stored them.
+            skip_suspended: Whether to stop waiting for a suspended peer once another subscription has the samples.
+                What that peer misses counts in `lost_samples`. A gateway is still awaited. A node before 0.10.0
+                always waits, which causes a warning.
 
         Returns:
             The number of attempts, which is the most times that a sample can have arrived.
@@ -228,9 +238,12 @@ class Publisher:
         while rest:
             # A node that has restarted meanwhile may have other subscribers, and gets the batch again.
             client = self.client
-            if await self._wait_for_subscribers(durable=durable) or self.client != client:
+            if (
+                await self._wait_for_subscribers(durable=durable, skip_suspended=skip_suspended)
+                or self.client != client
+            ):
                 continue
-            result, taken = await self.attempt(rest[:size])
+            result, taken = await self.attempt(rest[:size], skip_suspended=skip_suspended)
             if result.refused and result.reason != "WINDOW_FULL":
                 raise ValueError(result.problem)
             rest = rest[taken:]
@@ -241,34 +254,50 @@ class Publisher:
                 await asyncio.sleep(POLL_INTERVAL)
         return attempts
 
-    async def attempt(self, samples: Sequence[bytes]) -> tuple[PublishResult, int]:
+    async def attempt(self, samples: Sequence[bytes], *, skip_suspended: bool = False) -> tuple[PublishResult, int]:
         """Publish a batch, and return its outcome and how many leading samples are delivered. Internal."""
-        before, unmatched = (self.client, self.lost_samples), self.unmatched
+        client, lost, unmatched = self.client, self.lost_samples, self.unmatched
         if self._merger:
             await self._merger.written()
         batch = await self._send_batch(samples, stop_at_unmatched=True)
         result = await batch.settled
         if result.refused and result.reason != "WINDOW_FULL" and not result.accepted:
             return result, 0
-        drained = await self._until_drained(batch.position)
-        if (self.client, self.lost_samples) != before:
+        drained = await self._until_outcome(client, batch.position, skip_suspended=skip_suspended)
+        is_skipping = skip_suspended and drained.HasField("suspended_peer")
+        if skip_suspended and not is_skipping and not self._has_warned_of_old_node:
+            self._has_warned_of_old_node = True
+            log.warning("the node cannot skip suspended peers", remedy="upgrade it to release 0.10.0 or later")
+        if self.client != client or (self.lost_samples != lost and not is_skipping):
             return result, 0
         if drained.HasField("taken"):
             return result, min(result.accepted, drained.taken)
         # A node before 0.9.0 does not say which samples were unmatched.
         return result, result.accepted if self.unmatched == unmatched else 0
 
-    async def obstacle(self, *, durable: bool = False) -> str:
+    async def _until_outcome(self, client: bytes, position: int, *, skip_suspended: bool) -> pb.DrainPublisherResponse:
+        """Wait for the samples from a position of an attachment, and log the suspended peer that delays them."""
+        suspended = pb.SUSPENDED_SKIP if skip_suspended else pb.SUSPENDED_REPORT
+        reported = b""
+        while (drained := await self._until_drained(position, suspended)).waiting and self.client == client:
+            if drained.suspended_peer != reported:
+                reported = drained.suspended_peer
+                log.warning("samples are waiting", reason=describe_suspension(reported, skip_suspended=skip_suspended))
+            await asyncio.sleep(POLL_INTERVAL)
+        return drained
+
+    async def obstacle(self, *, durable: bool = False, skip_suspended: bool = False) -> str:
         """Return why samples would not be delivered now, or "".
 
         Args:
             durable: Whether they need a durable subscription.
+            skip_suspended: See `deliver`.
 
         Raises:
             ServiceError: The publisher or its attachment failed permanently.
             ClosedError: The publisher is closed.
         """
-        return _obstacle(await self._status(), durable=durable)
+        return _audience(await self._status()).obstacle(durable=durable, skip_suspended=skip_suspended)
 
     async def drained(self) -> None:
         """Wait until the subscribers have acknowledged all samples sent so far, including those in the Spill.
@@ -372,14 +401,14 @@ class Publisher:
         if self._error:
             raise self._error
 
-    async def _wait_for_subscribers(self, *, durable: bool) -> bool:
+    async def _wait_for_subscribers(self, *, durable: bool, skip_suspended: bool) -> bool:
         """Wait until there is no obstacle, and return whether there was one."""
         reported = ""
         while True:
             status = await self._status()
             if status.unreliable:
                 raise ValueError(UNRELIABLE)
-            obstacle = _obstacle(status, durable=durable)
+            obstacle = _audience(status).obstacle(durable=durable, skip_suspended=skip_suspended)
             if not obstacle:
                 return bool(reported)
             if obstacle != reported:
@@ -409,12 +438,14 @@ class Publisher:
             self.lost()
             self._on_stream_lost(client, error)
 
-    async def _until_drained(self, position: int | None = None) -> pb.DrainPublisherResponse:
+    async def _until_drained(
+        self, position: int | None = None, suspended: pb.Suspended = pb.SUSPENDED_UNSPECIFIED
+    ) -> pb.DrainPublisherResponse:
         if self._merger:
             await self._merger.written()
         if last := next((batch for batch in reversed(self._pending) if batch.samples), None):
             await self._until_settled(last)
-        while (response := await self._drain(position)) is None:
+        while (response := await self._drain(position, suspended)) is None:
             pass
         return response
 
@@ -425,11 +456,11 @@ class Publisher:
                 batch.settled = asyncio.get_running_loop().create_future()
             await asyncio.wait([batch.settled])
 
-    async def _drain(self, position: int | None) -> pb.DrainPublisherResponse | None:
+    async def _drain(self, position: int | None, suspended: pb.Suspended) -> pb.DrainPublisherResponse | None:
         """Return the node's confirmation, or None if the call timed out or the attachment was lost."""
         await self._until_ready()
         client, accepted = self.client, self._accepted
-        request = pb.DrainPublisherRequest(client=client, publisher=self.number, position=position)
+        request = pb.DrainPublisherRequest(client=client, publisher=self.number, position=position, suspended=suspended)
         try:
             with cancellable(cancel_requests()):
                 response = await self._stub.DrainPublisher(request)
@@ -439,7 +470,8 @@ class Publisher:
         if client == self.client:
             self._count_lost(response.lost)
             self._count_discarded(response.discarded)
-            self._drained = max(self._drained, accepted)
+            if not response.suspended_peer:
+                self._drained = max(self._drained, accepted)
         return response
 
     def _count_discarded(self, discarded: int) -> None:
@@ -563,9 +595,10 @@ class Publisher:
                 batch.settled.set_result(_to_result(batch, result))
 
 
-def _obstacle(status: pb.GetPublisherResponse, *, durable: bool) -> str:
-    audience = Audience(status.matched, status.durable, status.absent_peer, status.skipped, status.isolated)
-    return audience.obstacle(durable=durable)
+def _audience(status: pb.GetPublisherResponse) -> Audience:
+    return Audience(
+        status.matched, status.durable, status.absent_peer, status.skipped, status.isolated, status.suspended_peer
+    )
 
 
 def _to_result(batch: _PendingBatch, result: pb.BatchResult) -> PublishResult:

@@ -5,6 +5,7 @@ import asyncio
 import pytest
 from grpc import StatusCode
 
+from forebay.client.conduitservice import SamplesLostError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.grpc.cancellation import failed
 from support.common.eventually import eventually
@@ -86,6 +87,21 @@ async def test_confirmation_that_times_out_is_requested_again_without_repeating_
     node.drain_results.append(failed("no answer", StatusCode.DEADLINE_EXCEEDED))
     assert await publisher.deliver(SAMPLES) == 1
     assert (node.batches, len(node.drains)) == ([b"abc"], 2)
+
+
+@pytest.mark.parametrize(("answer", "attempts"), [({"suspended_peer": b""}, 1), ({}, 2)], ids=["current", "0.9.0"])
+async def test_loss_causes_a_repetition_only_if_the_node_cannot_skip(node, publisher, caplog, answer, attempts):
+    node.drain_results.append({"taken": 3, "lost": 3, **answer})
+    assert await publisher.deliver(SAMPLES, skip_suspended=True) == attempts
+    assert caplog.text.count("cannot skip suspended peers") == attempts - 1
+
+
+async def test_samples_that_a_skipped_peer_owes_are_lost_with_the_attachment(node, attachment, publisher):
+    node.drain_results.append({"taken": 3, "suspended_peer": b"oven"})
+    await publisher.deliver(SAMPLES, skip_suspended=True)
+    await node.restart(attachment)
+    with pytest.raises(SamplesLostError, match="3 samples"):
+        await publisher.drained()
 
 
 async def test_attempt_does_not_overtake_merged_calls(node, attachment):
