@@ -68,19 +68,22 @@ async def open_subscription(spec: ConduitSource, location: Location, _: str) -> 
 class SampleWriter:
     """Publishes reliable samples, and waits until a subscription has taken them."""
 
-    def __init__(self, publisher: Publisher, *, durable: bool = False) -> None:
+    def __init__(self, publisher: Publisher, *, durable: bool = False, skip_suspended: bool = False) -> None:
         self._publisher = publisher
         self._durable = durable
+        self._skip_suspended = skip_suspended
 
     async def send(self, batch: Sequence[Envelope], on_blocked: Callable[[str], None]) -> Outcome:
         """See `Destination`."""
         publisher = self._publisher
         # Unlike `Publisher.deliver`, this returns after one attempt, so that the shovel can report why it waits.
-        if obstacle := await publisher.obstacle(durable=self._durable):
+        if obstacle := await publisher.obstacle(durable=self._durable, skip_suspended=self._skip_suspended):
             return Outcome(list(batch), obstacle)
         lost = publisher.lost_samples
-        result, taken = await publisher.attempt([envelope.message.body for envelope in batch])
-        if publisher.lost_samples > lost:
+        result, taken = await publisher.attempt(
+            [envelope.message.body for envelope in batch], skip_suspended=self._skip_suspended
+        )
+        if publisher.lost_samples > lost and not (self._skip_suspended and taken):
             return Outcome(list(batch), str(SamplesLostError(publisher.lost_samples - lost, "a subscriber was away")))
         if taken < result.accepted:
             return Outcome(list(batch[taken:]), NO_SUBSCRIBER)
@@ -101,4 +104,4 @@ async def open_uri(spec: ConduitDestination, location: Location, shovel: str) ->
     """Attach to a node, and declare a publisher that waits for window space indefinitely."""
     async with ConduitClient.connect(*location) as client, client.attach(shovel, retry_timeout=0) as attachment:
         publisher = await attachment.publisher(spec.uri, reliable=True, congestion=pb.CONGESTION_BLOCK, deadline=0)
-        yield SampleWriter(publisher, durable=spec.durable)
+        yield SampleWriter(publisher, durable=spec.durable, skip_suspended=spec.skip_suspended)

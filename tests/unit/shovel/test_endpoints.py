@@ -74,10 +74,10 @@ class FakeConduitPublisher(FakeService):
     def writer(self):
         return SampleWriter(self)
 
-    async def obstacle(self, durable):
+    async def obstacle(self, **_):
         return self.refusal if self.refusal == "no subscriber" else ""
 
-    async def attempt(self, samples):
+    async def attempt(self, samples, **_):
         at = samples.index(self.subject) if self.subject in samples else len(samples)
         if self.refusal == "too large" and at < len(samples):
             return SimpleNamespace(accepted=0, reason="SAMPLE_TOO_LARGE", problem="too large"), 0

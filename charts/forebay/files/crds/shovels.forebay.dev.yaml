@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:5215283652f74747da0fda7ac48847c9c382a4c07bee993ca92f1f6ec0d11972
+    forebay.dev/checksum: sha256:98739bfaf1d5b10288321a47fa3750ab1c4eac42e7426bc447ec12ddef5b3875
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -1573,6 +1573,11 @@ spec:
                           message: expected a URI without wildcards, e.g. /plant/oven-1/setpoint
                       durable:
                         description: Whether a durable subscription must store the samples. Otherwise, any subscriber is enough.
+                        type: boolean
+                        default: false
+                      skipSuspended:
+                        description: Whether to stop waiting for a suspended peer once another subscription has the samples.
+                          The node counts what that peer misses as lost. A gateway is still awaited.
                         type: boolean
                         default: false
                     required:

@@ -205,6 +205,11 @@ class ConduitDestination(Model):
     """URI to publish reliable samples to. The shovel waits while it has no subscriber."""
     durable: bool = False
     """Whether a durable subscription must store the samples. Otherwise, any subscriber is enough."""
+    skip_suspended: bool = False
+    """Whether to stop waiting for a suspended peer once another subscription has the samples.
+
+    The node counts what that peer misses as lost. A gateway is still awaited.
+    """
 
     @property
     def target(self) -> str:
