@@ -77,6 +77,13 @@ def test_router_subscribers_get_no_acknowledged_work_again_after_a_crash(seed):
     run_workload("support.workload.router_subscribers", seed, 1)
 
 
+@pytest.mark.external
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("seed", long_except((0,), (0, 1, 2, 3), "a further seed"))
+def test_conduit_serves_healthy_receivers_while_devices_and_gateways_crash(seed):
+    run_workload("support.workload.conduit_crashes", seed, 1)
+
+
 def test_the_first_conduit_seed_covers_every_sender_slow_option_and_exit():
     flows = [flow for step in conduit_plan.make_plan(CONDUIT_SEEDS[0]) for flow in step.flows]
     readers = [reader for flow in flows for reader in flow.readers]

@@ -17,8 +17,8 @@ from support.common import processes
 from support.common.mounts import enter_mount_namespace
 from support.workload.seeds import run_seeds
 
-APPLICATIONS = {"conduit": "conduit_apps", "router": "router_subscribers"}
-"""The further workload that a service has for the same seeds."""
+APPLICATIONS = {"conduit": ("conduit_apps", "conduit_crashes"), "router": ("router_subscribers",)}
+"""The further workloads that a service has for the same seeds."""
 
 if __name__ == "__main__":
     enter_mount_namespace()
@@ -31,7 +31,7 @@ if __name__ == "__main__":
         seeds, make_plan = [], lambda _: workload.failover_plan()
     first, count = seeds or (0, 1)
     failed = uvloop.run(run_seeds(make_plan, workload.run, int(first), int(count)))
-    if service in APPLICATIONS and seeds:
-        command = [sys.executable, "-m", f"support.workload.{APPLICATIONS[service]}", *seeds]
+    for module in APPLICATIONS.get(service, ()) if seeds else ():
+        command = [sys.executable, "-m", f"support.workload.{module}", *seeds]
         failed |= subprocess.call(command, preexec_fn=processes.die_with_parent) != 0
     sys.exit(failed)

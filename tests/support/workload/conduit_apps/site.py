@@ -22,8 +22,8 @@ T = TypeVar("T")
 class DefaultNode(ConduitProcess):
     drain_seconds = DrainSettings.calls
 
-    def __init__(self, directory: Path, name: str, peers: list[str]) -> None:
-        super().__init__(directory, name, peers=peers)
+    def __init__(self, directory: Path, name: str, peers: list[str], redis: str = "") -> None:
+        super().__init__(directory, name, redis, peers=peers)
         for setting in FAST:
             del self.spec[setting]
 
