@@ -11,10 +11,13 @@ def needs_await(result: object) -> bool:
 
 
 async def awaited(result: object) -> Any:
-    """Return the value of a callback's result. An async wrapper may in turn return the coroutine that it wraps."""
+    """Return the value of a callback's result. An async wrapper may in turn return the coroutine that it wraps.
+
+    Any other value is final, even if it is awaitable. Awaiting a Redis pipeline, for example, returns that pipeline.
+    """
     if isawaitable(result):
         result = await result
-    while isawaitable(result) and needs_await(result):
+    while isinstance(result, Coroutine):
         result = await result
     return result
 

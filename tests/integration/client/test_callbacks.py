@@ -171,3 +171,45 @@ async def test_closing_node_logs_the_events_behind_a_stuck_callback(caplog):
             await node.until(lambda: not node.peers)
     [line] = [each for each in caplog.messages if UNFINISHED in each]
     assert (len(calls), "messages=3" in line, "LookupError" in caplog.text) == (2, True, True)
+
+
+class Record:
+    """Like a Redis pipeline, or a model of an async ORM: awaiting it returns the object itself."""
+
+    awaits = 0
+
+    def __await__(self):
+        self.awaits += 1
+        assert self.awaits < 10, "this would block the event loop forever"
+        yield from ()
+        return self
+
+    async def save(self, *_):
+        return self
+
+
+async def test_worker_leaves_the_value_of_its_handler_alone(shared_store, broker):
+    async def save(_job):
+        worker.stop()
+        return saved
+
+    def queue(_job):
+        worker.stop()
+        return queued
+
+    saved, queued = Record(), Record()
+    async with Store.connect(shared_store.address) as store:
+        for handler in (save, queue):
+            await store.publish("jobs", b"17")
+            worker = store.worker("jobs", handler)
+            await worker.run()
+    assert (saved.awaits, queued.awaits) == (0, 1)
+
+
+@pytest.mark.parametrize("on_error", ["reject", "stop"])
+async def test_router_leaves_the_value_of_an_async_handler_alone(process, on_error):
+    record = Record()
+    sender = await process.thread("sender")
+    await process.thread("saves", record.save, on_error=on_error)
+    await sender.send_confirmed("saves", "charge")
+    assert record.awaits == 0

@@ -18,7 +18,7 @@ from forebay.protocols.router.events import Event
 from forebay.protocols.router.flags import NOTIFY_DROP, REQUEST
 from forebay.protocols.router.message import Fields, Marker, Message
 from forebay.protocols.router.skal import DEFAULT_TTL
-from forebay.util.callbacks import awaited, needs_await, refuse_awaitable
+from forebay.util.callbacks import awaited, refuse_awaitable
 from forebay.util.library_log import LibraryLogger
 
 R = TypeVar("R")
@@ -307,7 +307,7 @@ async def _take_turn(thread: Thread, handler: Handler, unawaited: _UnawaitedRepl
             thread.drop_expired(message)
         else:
             try:
-                if (result := await handler(thread, message)) is not None and needs_await(result):
+                if (result := await handler(thread, message)) is not None and isinstance(result, Coroutine):
                     await awaited(result)
             except NotARequestError as error:
                 unawaited.record(message, error)
