@@ -6,8 +6,8 @@ of its own.
 
 import asyncio
 import sys
-from collections.abc import Awaitable, Callable
-from contextlib import AbstractContextManager, nullcontext, suppress
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import AbstractContextManager, asynccontextmanager, nullcontext, suppress
 from math import inf
 from typing import Any, TypeVar
 
@@ -42,13 +42,31 @@ async def clean_up(work: Awaitable[T]) -> T:
     try:
         await asyncio.wait([task])
     except asyncio.CancelledError:
-        for _ in range(CLEANUP_TURNS):
-            if task.done():
-                break
-            with suppress(asyncio.CancelledError):
-                await asyncio.sleep(0)
+        await _give_turns(task)
         raise
     return task.result()
+
+
+@asynccontextmanager
+async def cleaning_up(cleanup: Callable[[], Awaitable[object]]) -> AsyncIterator[None]:
+    """Clean up after a block. Unlike `clean_up` in a `finally` clause, it does not delay the block's cancellation."""
+    try:
+        yield
+    except asyncio.CancelledError:
+        await _give_turns(detach(cleanup()))
+        raise
+    except BaseException:
+        await clean_up(cleanup())
+        raise
+    await clean_up(cleanup())
+
+
+async def _give_turns(task: asyncio.Future[Any]) -> None:
+    for _ in range(CLEANUP_TURNS):
+        if task.done():
+            return
+        with suppress(asyncio.CancelledError):
+            await asyncio.sleep(0)
 
 
 async def undo_if_cancelled(

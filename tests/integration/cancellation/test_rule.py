@@ -110,3 +110,21 @@ async def test_zenoh_session_that_opens_after_a_cancellation_is_closed(monkeypat
     await asyncio.wait([running])
     may_open.set()
     await eventually(lambda: session.close.called)
+
+
+async def test_cancelled_close_of_a_store_client_does_not_wait_for_a_frozen_store(tmp_path, monkeypatch):
+    async with store.world(tmp_path) as world:
+        client = world.server.client()
+        await client.request("echo", b"17", exchange="", timeout=120)
+        monkeypatch.setattr("forebay.client.store.publisher.CLOSE_SECONDS", 600)
+        monkeypatch.setattr("forebay.client.store.consumer.CLOSE_SECONDS", 600)
+        world.server.freeze()
+        try:
+            closing = asyncio.create_task(client.close())
+            await turns()
+            closing.cancel()
+            await turns()
+            assert closing.cancelled()
+        finally:
+            world.server.thaw()
+        await eventually(lambda: client._route.channel._closed)

@@ -49,7 +49,7 @@ from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
 from forebay.runtime.grpc.login_metadata import login_metadata
 from forebay.runtime.grpc.status import from_rpc_error
 from forebay.util.callbacks import awaited, needs_await
-from forebay.util.cancellation import clean_up
+from forebay.util.cancellation import cleaning_up
 from forebay.util.qualified_names import DEFAULT_HOST, SEPARATOR
 from forebay.util.reply_queues import DIRECT_REPLY_TO
 
@@ -204,11 +204,9 @@ class Store(TopologyCalls, Closing):
             await self._close_connections()
 
     async def _close_connections(self) -> None:
-        try:
+        async with cleaning_up(self._close_route):
             if self._publisher and self._publisher._is_usable():
                 await self._publisher.close()
-        finally:
-            await clean_up(self._close_route())
 
     async def _close_route(self) -> None:
         for requester in list(self._requesters.values()):
