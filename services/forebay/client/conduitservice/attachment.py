@@ -26,7 +26,7 @@ from forebay.runtime.arguments import Seconds, as_seconds
 from forebay.runtime.ending import hand_over, is_successful
 from forebay.runtime.grpc.cancellation import is_cancelled
 from forebay.util.aliases import renamed
-from forebay.util.cancellation import clean_up, undo_if_cancelled
+from forebay.util.cancellation import clean_up, cleaning_up, undo_if_cancelled
 from forebay.util.library_log import LibraryLogger
 
 T = TypeVar("T")
@@ -67,13 +67,17 @@ class Attachment:
     async def __aexit__(
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
-        try:
+        if isinstance(error, asyncio.CancelledError):
+            await hand_over(self._leave(error))  # The node may not answer.
+        else:
+            await self._leave(error)
+
+    async def _leave(self, error: BaseException | None) -> None:
+        async with cleaning_up(lambda: self._close(is_hurried=is_cancelled())):
             if is_successful(error):
                 await hand_over(self._finish())
             else:
                 await asyncio.gather(*(each.write_merged() for each in self._declared(Publisher)))
-        finally:
-            await clean_up(self._close(is_hurried=is_cancelled()))
 
     async def _finish(self) -> None:
         # The handler of a query may publish.

@@ -23,7 +23,7 @@ def stall(owner, method):
 
 
 async def cancel(work):
-    task = asyncio.create_task(work)
+    task = asyncio.ensure_future(work)
     await settle()
     task.cancel()
     await asyncio.wait([task])
@@ -79,3 +79,22 @@ async def test_delivery_is_cancelled_although_its_call_fails_at_that_moment(node
     publisher, answer = await attachment.publisher("/a"), getattr(node, method)
     setattr(node, method, fail_when_cancelled)
     await cancel(publisher.deliver([b"a"]))
+
+
+@pytest.mark.parametrize(("is_exiting", "handover_seconds"), [(True, 600), (False, 0.01)])
+async def test_cancelled_block_ends_although_the_node_does_not_answer(node, monkeypatch, is_exiting):
+    async def use():
+        async with Attachment(node, "test") as attachment:
+            publisher = await attachment.publisher("/a")
+            monkeypatch.setattr(publisher, "finish", asyncio.Event().wait)
+            is_ready.set()
+            if not is_exiting:
+                await asyncio.Event().wait()
+
+    is_ready, may_answer = asyncio.Event(), stall(node, "Undeclare")
+    using = asyncio.create_task(use())
+    await is_ready.wait()
+    await cancel(using)
+    may_answer.set()
+    await node.attaches[0].cancelled.wait()
+    assert len(node.undeclared) == 1
