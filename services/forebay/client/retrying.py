@@ -9,7 +9,6 @@
 A stream that fails is no reason to give up a message. `resending.py` decides that.
 """
 
-import asyncio
 from random import Random
 
 import grpc
@@ -20,6 +19,7 @@ from forebay.client.stream_ages import StreamAges
 from forebay.runtime import Backoff, BackoffSettings, ClientChannel, Clock, ServiceError, from_rpc_error
 from forebay.runtime.grpc.cancellation import is_cancelled
 from forebay.runtime.grpc.status import is_from_service
+from forebay.util.cancellation import cancellation
 from forebay.util.library_log import LibraryLogger
 
 RETRYABLE_CODES = frozenset(
@@ -89,7 +89,7 @@ class StreamRetry:
         final.
         """
         if is_cancelled():  # as with `cancellable`
-            raise asyncio.CancelledError from error
+            raise cancellation() from error
         failure = explain(error, channel)
         has_worked = self._has_worked or (self._client is not None and self._client.has_worked)
         if not retry and not is_temporary(error, has_worked=has_worked):

@@ -1,5 +1,7 @@
 import asyncio
+from contextlib import suppress
 
+import anyio
 import grpc
 import pytest
 from grpc.aio import AioRpcError, Metadata
@@ -101,6 +103,15 @@ async def test_failure_that_masks_task_cancellation_stops_retrying(retrying, clo
     with pytest.raises(asyncio.CancelledError):
         await task
     assert clock.slept == []
+
+
+async def test_anyio_scope_recognizes_a_cancellation_that_a_failure_has_masked(retrying):
+    with anyio.CancelScope() as scope:
+        scope.cancel()
+        with suppress(asyncio.CancelledError):  # as gRPC does
+            await asyncio.Event().wait()
+        await retrying.wait_after(UNAVAILABLE_ERROR)
+    assert scope.cancelled_caught
 
 
 async def test_an_internal_error_of_grpc_does_not_hide_the_known_cause(retrying, clock):
