@@ -26,7 +26,8 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceStub
 from forebay.runtime import ClientChannel, Clock, SystemClock
 from forebay.runtime.ending import log_unfinished
-from forebay.runtime.grpc.cancellation import is_cancelled
+from forebay.runtime.grpc.cancellation import cancel_requests, cancellable, is_cancelled
+from forebay.util.cancellation import clean_up
 
 CLOSE_SECONDS = 5.0
 """Time for the service to end the stream after the last verdict."""
@@ -102,7 +103,7 @@ class OfferStream:
             raise
         finally:
             reading.cancel()
-            await asyncio.gather(reading, return_exceptions=True)
+            await clean_up(asyncio.gather(reading, return_exceptions=True))
 
     async def _send_one_batch(self, channel: ClientChannel) -> list[pb.Verdict]:
         """Send the oldest articles in a call of their own, and return their verdicts."""
@@ -110,7 +111,8 @@ class OfferStream:
         offer = channel.get().unary_stream(OFFER, pb.OfferRequest.SerializeToString, pb.OfferResponse.FromString)
         call = offer(_request(batch))
         try:
-            verdicts = [verdict async for response in call for verdict in response.verdicts]
+            with cancellable(cancel_requests()):
+                verdicts = [verdict async for response in call for verdict in response.verdicts]
         except AioRpcError as error:
             refusal = await confirm_refusal(channel, OFFER, error)
             if reason := self._resending.refusal(refusal, batch.first, batch.size_bytes):
@@ -140,7 +142,7 @@ class OfferStream:
         finally:
             writing.cancel()
             call.cancel()
-            [error] = await asyncio.gather(writing, return_exceptions=True)
+            [error] = await clean_up(asyncio.gather(writing, return_exceptions=True))
             if isinstance(error, Exception):
                 raise error
         if self._window or not self._sent_all:
