@@ -28,6 +28,7 @@ from forebay.runtime.errors import ClosedError, NotFoundError, PermissionDeniedE
 from forebay.runtime.grpc.cancellation import cancel_requests, cancellable
 from forebay.runtime.grpc.limits import LARGE_MESSAGE_LIMIT
 from forebay.runtime.grpc.status import is_from_service
+from forebay.util.cancellation import clean_up
 from forebay.util.library_log import LibraryLogger
 
 ANSWER_SECONDS = 5.0
@@ -253,7 +254,7 @@ async def _search(channels: Sequence[ClientChannel], question: Question) -> list
     finally:
         for task in asking:
             task.cancel()
-        await asyncio.gather(*asking, return_exceptions=True)
+        await clean_up(asyncio.gather(*asking, return_exceptions=True))
     late = UnavailableError("another pod has answered sooner")
     return [
         _Answer(channel, error=late, is_reached=False) if task in pending else task.result()

@@ -288,3 +288,21 @@ async def test_anyio_scope_recognizes_the_cancellation_of_a_search(pods, client)
     scope.cancel()
     await asyncio.wait([searching])
     assert scope.cancelled_caught
+
+
+async def test_anyio_scope_recognizes_the_cancellation_of_a_search_that_is_ending(pods, client, monkeypatch):
+    async def ask_until_cancelled(channel, question):
+        try:
+            return await ask(channel, question)
+        except asyncio.CancelledError:
+            scope.cancel()
+            raise
+
+    ask, scope = pods_module._ask, anyio.CancelScope()
+    monkeypatch.setattr(pods_module, "_ask", ask_until_cancelled)
+    monkeypatch.setattr(pods_module, "PROMPT_SECONDS", 0)
+    pods[0].answers.clear()
+    pods[2].has_subscription = True
+    with scope:
+        await client.subscription("archive")
+    assert scope.cancelled_caught
