@@ -1,5 +1,6 @@
 """The rule for the result of an application's callback: an awaitable is awaited, or else refused with an error."""
 
+import asyncio
 from collections.abc import Coroutine
 from inspect import isawaitable
 from typing import Any
@@ -20,6 +21,12 @@ async def awaited(result: object) -> Any:
     while isinstance(result, Coroutine):
         result = await result
     return result
+
+
+def is_own_cancellation(error: BaseException) -> bool:
+    """Return whether the current task was cancelled, rather than a task that its callback has awaited."""
+    task = asyncio.current_task()
+    return isinstance(error, asyncio.CancelledError) and task is not None and task.cancelling() > 0
 
 
 def discard(result: object) -> None:

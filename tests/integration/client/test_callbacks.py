@@ -213,3 +213,23 @@ async def test_router_leaves_the_value_of_an_async_handler_alone(process, on_err
     await process.thread("saves", record.save, on_error=on_error)
     await sender.send_confirmed("saves", "charge")
     assert record.awaits == 0
+
+
+async def test_node_goes_on_after_a_callback_has_awaited_a_cancelled_task(caplog):
+    async def fail(seen, event):
+        await may_fail.wait()
+        seen.append(event)
+        raise asyncio.CancelledError
+
+    events, deliveries, may_fail = [], [], asyncio.Event()
+    async with Node(settings(), on_peer=partial(fail, events)) as node:
+        node.subscribe("/a", partial(fail, deliveries))
+        async with Node(settings(node)) as peer:
+            await peer.publisher("/a").deliver([b"17"])
+        await node.until(lambda: not node.peers)
+        may_fail.set()
+        await eventually(lambda: len(events) >= 2 and deliveries)
+        await node.publisher("/a").write([b"18"])
+        await eventually(lambda: len(deliveries) == 2)
+    assert "an event callback failed" in caplog.text
+    assert "subscriber failed" in caplog.text

@@ -6,7 +6,7 @@ import asyncio
 from inspect import iscoroutinefunction
 from typing import TYPE_CHECKING
 
-from forebay.util.callbacks import awaited
+from forebay.util.callbacks import awaited, is_own_cancellation
 from forebay.util.ending import log_unfinished
 from forebay.util.library_log import LibraryLogger
 
@@ -56,7 +56,9 @@ class Callbacks:
                 answer = callback(delivery) if waits else await asyncio.to_thread(callback, delivery)
                 if answer is not None:
                     await awaited(answer)
-            except Exception:
+            except (Exception, asyncio.CancelledError) as error:
+                if is_own_cancellation(error):
+                    raise
                 log.exception("subscriber failed", uri=delivery.uri, rid=delivery.rid, samples=len(delivery.payloads))
             finally:
                 del self._running[subscription]

@@ -3,7 +3,7 @@
 import asyncio
 from collections import deque
 
-from forebay.util.callbacks import awaited, discard, needs_await
+from forebay.util.callbacks import awaited, discard, is_own_cancellation, needs_await
 from forebay.util.ending import log_unfinished
 from forebay.util.library_log import LibraryLogger
 
@@ -45,5 +45,7 @@ class EventCallbacks:
         while self._waiting:
             try:
                 await awaited(self._waiting.popleft())
-            except Exception:
+            except (Exception, asyncio.CancelledError) as error:
+                if is_own_cancellation(error):
+                    raise
                 log.exception("an event callback failed")
