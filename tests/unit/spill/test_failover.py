@@ -278,6 +278,45 @@ async def test_replica_that_cannot_be_promoted_does_not_stand_in_for_one_that_ca
             await write(spill)
 
 
+def rename_replicas(redis):
+    """Let the Sentinels know the replicas under other names than the master does."""
+    for sentinel in redis.sentinels:
+        sentinel.replicas = {f"{each.host}.example.com": each for each in redis.replicas}
+
+
+@on_virtual_time
+async def test_replica_with_priority_zero_does_not_stand_in_for_another_if_their_names_differ(redis):
+    rename_replicas(redis)
+    redis.replicas[1].priority = 0
+    async with connect(redis.url()) as spill:
+        await write(spill)
+        assert not await risk(spill)
+        redis.successor.link = ""
+        await write(spill)
+        assert await risk(spill)
+        redis.begin_failover()
+        with pytest.raises(SpillUnavailableError, match="are replacing the master"):
+            await write(spill)
+
+
+@on_virtual_time
+async def test_dead_replica_causes_no_warning_if_the_names_of_the_replicas_differ(redis):
+    rename_replicas(redis)
+    async with connect(redis.url()) as spill:
+        redis.replicas[1].stop()
+        await write(spill)
+        assert not await risk(spill)
+
+
+@on_virtual_time
+async def test_replica_with_priority_zero_causes_no_warning_when_it_is_cut_off(redis):
+    redis.replicas[1].priority = 0
+    async with connect(redis.url()) as spill:
+        redis.replicas[1].link = ""
+        await write(spill)
+        assert not await risk(spill)
+
+
 @pytest.mark.parametrize("link", ["wait_bgsave", ""], ids=["being synchronized", "cut off"])
 @pytest.mark.parametrize("affected", [1, 2])
 @on_virtual_time

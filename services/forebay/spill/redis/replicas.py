@@ -66,8 +66,14 @@ class Replication(NamedTuple):
         It compares numbers, because a Sentinel can know a replica by its name, and the master by its IP address.
         """
         excluded = report.excluded or ()
-        connected = sum(each.endpoint not in excluded for each in self.replicas)
-        return sum(each.endpoint not in excluded for each in holders) < max(connected, report.replicas - len(excluded))
+        connected = [each.endpoint for each in self.replicas]
+        held = [each.endpoint for each in holders if each.endpoint not in excluded]
+        if len(held) < sum(each not in excluded for each in connected):
+            return True
+        # A holder that the Sentinel knows under another name could be one with priority 0.
+        unmatched_holders = sum(each not in report.promotable for each in held)
+        unmatched_excluded = len(report.reachable.difference(report.promotable, connected))
+        return len(held) - min(unmatched_holders, unmatched_excluded) < report.replicas - len(excluded)
 
 
 def _parse_replica(line: str) -> Replica:

@@ -41,6 +41,9 @@ class MasterReport(NamedTuple):
     sentinels: int = 1
     excluded: frozenset[Endpoint] | None = None
     """The replicas that the Sentinel would not promote, or None if the user may not list them."""
+    promotable: frozenset[Endpoint] = frozenset()
+    reachable: frozenset[Endpoint] = frozenset()
+    """The promotable replicas, and those that only their priority excludes."""
 
     @classmethod
     def parse(cls, master: Fields, replicas: Sequence[Fields] | None, address: Endpoint | None) -> "MasterReport":
@@ -56,6 +59,8 @@ class MasterReport(NamedTuple):
             replicas=int(master.get("num-slaves", 0)) - _count_aliases(replicas or ()),
             sentinels=int(master.get("num-other-sentinels", 0)) + 1,
             excluded=None if replicas is None else frozenset(map(_endpoint, filter(_is_excluded, replicas))),
+            promotable=frozenset(_endpoint(each) for each in replicas or () if not _is_excluded(each)),
+            reachable=frozenset(_endpoint(each) for each in replicas or () if not _is_down(each)),
         )
         if stage is Stage.PROMOTED and address:
             # A dead replica prolongs this stage. A user who may not ask for the new master waits for its end.
@@ -71,11 +76,15 @@ def _flags(server: Fields) -> set[str]:
     return set(server["flags"].split(","))
 
 
-def _is_excluded(replica: Fields) -> bool:
+def _is_down(replica: Fields) -> bool:
     flags = _flags(replica)
     # A promotion also disconnects the Sentinels for a moment.
     is_gone = "disconnected" in flags and int(replica.get("last-ok-ping-reply", 0)) > UNREACHABLE_MILLISECONDS
-    return "promoted" not in flags and (is_gone or "s_down" in flags or replica.get("slave-priority") == "0")
+    return is_gone or "s_down" in flags
+
+
+def _is_excluded(replica: Fields) -> bool:
+    return "promoted" not in _flags(replica) and (_is_down(replica) or replica.get("slave-priority") == "0")
 
 
 def _count_aliases(replicas: Iterable[Fields]) -> int:
