@@ -99,6 +99,8 @@ class FakeValkey(FakeServer):
         """As a replica, its state in the master's INFO, or "" if it is cut off."""
         self.priority = 100
         self.offset = 0
+        self.unacknowledged = 0
+        """As a master, how far its offset is ahead of the last write, as it is after a WAIT."""
         self.appendfsync = "always"
         self.info = {"redis_version": "8.0.0", "run_id": host, "aof_enabled": 1, "maxmemory_policy": "noeviction"}
         self.follow(master)
@@ -147,7 +149,7 @@ class FakeValkey(FakeServer):
 
     def _info(self, *_):
         fields = {"role": "slave" if self.master else "master", "used_memory": 0, "maxmemory": 0, **self.info}
-        fields["master_repl_offset"] = self.offset
+        fields["master_repl_offset"] = self.offset + self.unacknowledged
         for number, each in enumerate(each for each in self.followers if each.is_running and each.link):
             lag = 5 if each.is_frozen else 0
             fields[f"slave{number}"] = f"ip={each.host},port={PORT},state={each.link},offset={each.offset},lag={lag}"

@@ -264,6 +264,32 @@ async def test_replica_that_cannot_be_promoted_neither_holds_a_write_nor_causes_
         assert max(await durations(spill, 15, every=1)) < NO_DELAY
 
 
+@pytest.mark.parametrize("reason", EXCLUSIONS)
+@on_virtual_time
+async def test_stalled_failover_does_not_hold_an_acknowledged_write_until_the_next_report_of_a_replica(redis, reason):
+    redis.master.unacknowledged = 37
+    async with connect(redis.url()) as spill:
+        exclude_spare(redis, reason)
+        await write(spill)
+        await asyncio.sleep(REFRESH_SECONDS)
+        redis.begin_failover()
+        assert max(await durations(spill, 5, every=1)) < NO_DELAY
+
+
+@on_virtual_time
+async def test_write_is_held_if_the_only_replica_that_has_it_leaves(redis):
+    spare = redis.replicas[1]
+    spare.priority = 0
+    redis.successor.is_frozen = True
+    async with connect(redis.url(), is_service=False) as spill:
+        redis.begin_failover()
+        redis.leader.round_trip = 0.2
+        await asyncio.sleep(0.1)
+        asyncio.get_running_loop().call_later(0.1, spare.stop)
+        with pytest.raises(SpillUnavailableError, match="are replacing the master"):
+            await write(spill)
+
+
 @pytest.mark.parametrize("reason", EXCLUSIONS[1:])
 @on_virtual_time
 async def test_replica_that_cannot_be_promoted_does_not_stand_in_for_one_that_can(redis, reason):

@@ -60,6 +60,14 @@ class Replication(NamedTuple):
         """Return the replicas that have all writes up to an offset."""
         return [each for each in self.replicas if each.offset >= offset]
 
+    def acknowledged_by(self, copies: int) -> int:
+        """Return an offset that includes every write which so many of these replicas have acknowledged.
+
+        It is usually below the master's offset, which WAIT itself advances, and which replicas reach a second later.
+        """
+        offsets = sorted((each.offset for each in self.having()), reverse=True)
+        return offsets[copies - 1] if 0 < copies <= len(offsets) else self.offset
+
     def could_promote_another(self, report: MasterReport, holders: Collection[Replica]) -> bool:
         """Return whether a Sentinel could promote a replica that is not among `holders`.
 

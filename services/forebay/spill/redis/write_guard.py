@@ -112,8 +112,9 @@ class ReplicatedWriteGuard:
     async def run(self, send: Send, commands: Sequence[Command]) -> list[Reply]:
         """Send commands that write, and return their replies once they may be confirmed."""
         awaited = self._wait.awaited
+        online = self._replication.having()
         try:
-            replies, copies = await self._wait.send(send, commands, len(self._replication.having()))
+            replies, copies = await self._wait.send(send, commands, len(online))
         except ResponseError as error:
             self._sentinels.note_failover()
             self._fail(f"Redis rejected WAIT: {error}")
@@ -125,7 +126,7 @@ class ReplicatedWriteGuard:
         else:
             await self._update_state()
         if self._state is not State.STEADY:
-            await self._hold()
+            await self._hold(copies, online)
         return replies
 
     async def _skip_replicas(self, copies: int) -> None:
@@ -137,11 +138,12 @@ class ReplicatedWriteGuard:
             await self._survey(include_silent=True)
             self._wait.reduce(copies)
 
-    async def _hold(self) -> None:
-        """Wait until every promotable replica has all earlier writes, or the state is STEADY."""
+    async def _hold(self, copies: int, online: Collection[Replica]) -> None:
+        """Wait until every promotable replica has a write that `copies` of `online` have, or the state is STEADY."""
         deadline = time.monotonic() + HOLD_SECONDS
         await self._read_replication()
-        offset = self._replication.offset
+        left = {each.endpoint for each in online} - {each.endpoint for each in self._replication.having()}
+        offset = self._replication.acknowledged_by(copies - len(left))
         while self._could_promote_another(self._replication.having(offset)):
             if self._state is State.FAILING_OVER:
                 self._sentinels.note_failover()
