@@ -461,6 +461,19 @@ async def test_slow_replica_is_skipped_after_a_while_and_then_tried_only_seldom(
 
 
 @on_virtual_time
+async def test_slow_replica_with_priority_zero_causes_no_warning_when_it_is_tried_again(redis):
+    redis.master.unacknowledged = 37
+    spare = redis.replicas[1]
+    spare.priority = 0
+    spare.lag = 0.3
+    async with connect(redis.url()) as spill:
+        for _ in range(40):
+            await write(spill)
+            await asyncio.sleep(0.3)
+            assert not spill.warnings
+
+
+@on_virtual_time
 async def test_only_a_lasting_delay_ends_the_wait_for_a_replica(redis):
     async with connect(redis.url()) as spill:
         for writes, lag, is_skipped in [(25, 0.1, False), (100, 0, False), (25, 0.1, False), (10, 0.1, True)]:

@@ -156,8 +156,9 @@ class ReplicaWait:
             if not self.is_permitted:
                 self.reduce(0)
         if time.monotonic() >= self._retry_at and len(replication.responsive) > self.awaited:
+            if self._has_written:
+                self._resumed_offset = max(self._resumed_offset, replication.acknowledged_by(self.awaited))
             self.awaited = len(replication.responsive)
-            self._resumed_offset = replication.offset if self._has_written else 0
 
 
 def _seconds_between(before: Reply, after: Reply) -> float:
