@@ -369,7 +369,9 @@ async def test_user_who_may_not_list_the_replicas_is_told_what_cannot_be_checked
         assert not await risk(spill)
         redis.replicas[1].stop()
         await write(spill)
-        assert "cannot check whether a Sentinel could promote it" in await risk(spill)
+        warning = await risk(spill)
+        assert "cannot check whether a Sentinel could promote it" in warning
+        assert "SENTINEL RESET" in warning
         assert redis.leader.calls["SENTINEL"] - 2 * redis.leader.calls["MASTERS"] < 4, "it is seldom tried again"
         for sentinel in redis.sentinels:
             sentinel.denied = set()

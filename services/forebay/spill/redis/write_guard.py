@@ -87,12 +87,13 @@ class ReplicatedWriteGuard:
         excluded = {replica for each in self._reports for replica in each.excluded or ()}
         if not self._could_promote_another(self._wait.holders(self._replication, excluded)):
             return ""
-        problem = f"a replica of {self._master} lags, is being synchronized or is cut off"
         if any(each.excluded is None for each in self._reports):
             return (
-                f"{problem}, and the service cannot check whether a Sentinel could promote it: "
-                "let it catch up, or grant the Sentinels' user +sentinel|replicas"
+                f"a replica of {self._master} lags or is gone, and the service cannot check whether a Sentinel could "
+                "promote it: grant the Sentinels' user +sentinel|replicas, let the replica catch up, "
+                "or run SENTINEL RESET on each Sentinel if it is gone"
             )
+        problem = f"a replica of {self._master} lags, is being synchronized or is cut off"
         return f"{problem}, and a Sentinel could promote it: let it catch up, or stop it"
 
     async def open(self) -> None:
