@@ -183,6 +183,8 @@ class FakeSentinel(FakeServer):
         self.promoted = None
         self.replicas = {each.host: each for each in master.followers}
         """By the name under which it knows them."""
+        self.unannounced = 0
+        """Number of further replicas that it counts, but does not list."""
         self.down = set()
         """The replicas that it considers down. It notices the stopped ones itself, after a while."""
         self._answered_at = {}
@@ -201,7 +203,7 @@ class FakeSentinel(FakeServer):
             "port": PORT,
             "flags": "master,s_down" if self.is_master_down else "master",
             "config-epoch": self.epoch,
-            "num-slaves": len(self.replicas),
+            "num-slaves": len(self.replicas) + self.unannounced,
             "num-other-sentinels": self._others,
         }
         if self.failover_state:

@@ -325,6 +325,48 @@ async def test_replica_with_priority_zero_does_not_stand_in_for_another_if_their
             await write(spill)
 
 
+def list_only_the_successor(redis):
+    """Let the replicas have IP addresses, of which the Sentinels list one."""
+    for number, replica in enumerate(redis.replicas, 1):
+        replica.host = f"192.0.2.{number}"
+    for sentinel in redis.sentinels:
+        sentinel.replicas = {redis.successor.host: redis.successor}
+
+
+@on_virtual_time
+async def test_replica_that_no_sentinel_has_discovered_does_not_stand_in_for_the_promoted_one(redis):
+    list_only_the_successor(redis)
+    async with connect(redis.url()) as spill:
+        await write(spill)
+        assert not await risk(spill)
+        redis.begin_failover()
+        redis.successor.follow(None)
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(write(spill), 2)
+
+
+@on_virtual_time
+async def test_write_that_only_an_undiscovered_replica_has_is_held_by_a_client_that_never_saw_another(redis):
+    list_only_the_successor(redis)
+    redis.successor.link = ""
+    async with connect(redis.url()) as spill:
+        assert await risk(spill)
+        redis.begin_failover()
+        await asyncio.sleep(2)
+        with pytest.raises(SpillUnavailableError, match="are replacing the master"):
+            await write(spill)
+
+
+@on_virtual_time
+async def test_replica_that_the_sentinels_do_not_announce_causes_no_warning(redis):
+    list_only_the_successor(redis)
+    for sentinel in redis.sentinels:
+        sentinel.unannounced = 1
+    async with connect(redis.url()) as spill:
+        await write(spill)
+        assert not await risk(spill)
+
+
 @on_virtual_time
 async def test_dead_replica_causes_no_warning_if_the_names_of_the_replicas_differ(redis):
     rename_replicas(redis)

@@ -4,6 +4,7 @@ import math
 import sys
 import time
 from collections.abc import Collection, Sequence
+from ipaddress import ip_address
 from typing import NamedTuple
 
 from redis.exceptions import NoPermissionError, ResponseError
@@ -76,12 +77,24 @@ class Replication(NamedTuple):
         excluded = report.excluded or ()
         connected = [each.endpoint for each in self.replicas]
         held = [each.endpoint for each in holders if each.endpoint not in excluded]
-        if len(held) < sum(each not in excluded for each in connected):
+        promotable = report.replicas - len(excluded)
+        if len(held) < max(promotable, sum(each not in excluded for each in connected)):
             return True
+        unmatched = [each for each in held if each not in report.promotable]
+        if unmatched and all(_is_ip_address(each.host) for each in (*unmatched, *report.promotable)):
+            # The Sentinel has not discovered these holders yet, or does not announce them.
+            return len(held) - len(unmatched) < min(promotable, len(report.promotable))
         # A holder that the Sentinel knows under another name could be one with priority 0.
-        unmatched_holders = sum(each not in report.promotable for each in held)
-        unmatched_excluded = len(report.reachable.difference(report.promotable, connected))
-        return len(held) - min(unmatched_holders, unmatched_excluded) < report.replicas - len(excluded)
+        unmatched_excluded = report.reachable.difference(report.promotable, connected)
+        return len(held) - min(len(unmatched), len(unmatched_excluded)) < promotable
+
+
+def _is_ip_address(host: str) -> bool:
+    try:
+        ip_address(host)
+    except ValueError:
+        return False
+    return True
 
 
 def _parse_replica(line: str) -> Replica:

@@ -119,12 +119,11 @@ class ReplicatedWriteGuard:
         except ResponseError as error:
             self._sentinels.note_failover()
             self._fail(f"Redis rejected WAIT: {error}")
+        # Even a replica that is down counts here, because it can return and be promoted between two surveys.
+        known = max([len(self._replication.replicas), *(each.replicas for each in self._reports)])
         if copies < awaited:
             await self._skip_replicas(copies)
-        # Even a replica that is down counts here, because it can return and be promoted between two surveys.
-        elif copies >= max([len(self._replication.replicas), *(each.replicas for each in self._reports)]):
-            return replies
-        else:
+        elif copies < known:
             await self._update_state()
         if self._state is not State.STEADY:
             await self._hold(copies, online)
