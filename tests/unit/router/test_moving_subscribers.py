@@ -8,6 +8,7 @@ import pytest
 from forebay.client.router import DroppedError, Flag, NoReplyError, OutcomeUnknownError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.gateway import left_messages
+from support.router.released_senders import without_new_fields
 from support.router.threads import Inbox
 from support.router.virtual import now, scenario, settle
 
@@ -631,3 +632,60 @@ async def test_request_cannot_overtake_messages_that_were_too_large_to_keep(doma
 
     await asyncio.gather(export, *earlier)
     assert [message.body for message in worker.received[1:]] == bodies
+
+
+@pytest.mark.parametrize("is_confirmed", [False, True])
+@scenario(routers=2)
+async def test_batch_before_a_request_is_not_lost_behind_a_job_that_outlasts_the_stop(domain, is_confirmed):
+    worker, shop = await begin(domain, "catalog", QUICK, prefetch=8, is_sequential=True)
+    export = shop.send("export")
+    await start_stopping(domain)
+    send = shop.thread.send_confirmed if is_confirmed else shop.thread.send
+    bodies = [b"%d" % number for number in range(20)]
+    sent = [send("catalog", "lookup", body) for body in bodies]
+    await settle()
+
+    with pytest.raises(NoReplyError):
+        await shop.ask("lookup", seconds=2)
+    await asyncio.sleep(15)
+
+    assert [message.body for message in worker.received[1:]] == bodies
+    assert [message.body for message in worker.handled] == bodies[1:]
+    assert isinstance(export.exception(), OutcomeUnknownError)
+    assert shop.thread.is_flushed()
+    if is_confirmed:
+        assert [type(each.exception()) for each in sent] == [OutcomeUnknownError] + [type(None)] * 19
+
+
+@scenario(routers=2)
+async def test_batch_of_an_earlier_release_is_left_whole_although_a_request_follows(domain, monkeypatch):
+    without_new_fields(monkeypatch)
+    worker, shop = await begin(domain, "catalog", QUICK, prefetch=8, is_sequential=True)
+    export = shop.send("export")
+    await start_stopping(domain)
+    bodies = [b"%d" % number for number in range(20)]
+    earlier = [shop.send("lookup", body) for body in bodies]
+    await settle()
+
+    with pytest.raises(NoReplyError):
+        await shop.ask("lookup", seconds=2)
+    await asyncio.gather(*earlier)
+
+    assert [message.body for message in worker.handled] == bodies
+    assert isinstance(export.exception(), OutcomeUnknownError)
+
+
+@scenario(routers=2)
+async def test_confirmed_batch_before_a_request_is_handled_once(domain):
+    worker, shop = await begin(domain, "catalog", QUICK | {"export": 7}, prefetch=8)
+    export = shop.send("export")
+    await start_stopping(domain)
+    bodies = [b"%d" % number for number in range(20)]
+    earlier = [shop.send("lookup", body) for body in bodies]
+    await settle()
+
+    await asyncio.gather(*earlier, shop.ask("lookup", b"request", seconds=2), export)
+    await asyncio.sleep(15)
+
+    assert [message.body for message in worker.received[1:]] == [*bodies, b"request"]
+    assert shop.thread.is_flushed()

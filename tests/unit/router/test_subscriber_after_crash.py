@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from forebay.client.router import Dropped, OutcomeUnknown, OutcomeUnknownError
-from forebay.protocols.router.outbox import Outbox
+from support.router.released_senders import without_new_fields
 from support.router.threads import Inbox
 from support.router.virtual import now, scenario, settle
 
@@ -51,19 +51,6 @@ async def crash(domain, worker):
 
 def numbers(deliveries):
     return [int(each.message.body) for each in deliveries]
-
-
-def without_new_fields(monkeypatch):
-    """Let senders behave as those of release 0.9.0."""
-    take = Outbox.take
-
-    def take_as_released(outbox, time):
-        if parcel := take(outbox, time):
-            for field in "partial_receipts", "member", "settled_from":
-                parcel.ClearField(field)
-        return parcel
-
-    monkeypatch.setattr(Outbox, "take", take_as_released)
 
 
 @scenario(routers=2)

@@ -40,9 +40,11 @@ class LeftMessages:
         """Leave an unsettled message."""
         left = self._streams.setdefault(stream_of(message), _Left(message.sequence))
         left.first = min(left.first, message.sequence)
+        # The stream can end in the middle of a parcel that was taken back. An older sender would lose the rest.
+        is_divisible = self._settlements.is_divisible(message)
         settle = self._settlements.open.pop(message, None)
         size = len(message.body) + MESSAGE_OVERHEAD
-        if self._nbytes + size > MAX_KEPT_BYTES:
+        if not is_divisible or self._nbytes + size > MAX_KEPT_BYTES:
             left.is_complete = False
         elif settle:
             left.kept[message] = settle
@@ -56,6 +58,8 @@ class LeftMessages:
         left = self._streams.pop(stream)
         self._nbytes -= left.nbytes
         self._settlements.open.update(left.kept)
+        for message in left.kept:
+            self._settlements.divide(message)
         return list(left.kept)
 
     def gaps(self, recipient: str) -> list[pb.Receipt]:

@@ -191,7 +191,7 @@ class Move:
         if not self._is_retransmitted_later(message):
             return False
         if not self._left.precede(message):
-            if not self._thread.settlements.begins_parcel(message) or self._cannot_wait(message):
+            if not self._thread.settlements.is_retained(message) or self._cannot_wait(message):
                 return False
         elif self._cannot_wait(message) and self._queue_behind_left(message):
             return True
@@ -214,7 +214,7 @@ class Move:
         settlements = self._thread.settlements
         if settlements.group_of(message):
             return settlements.is_returnable(message)
-        return self._is_retransmitted_later(message) and settlements.begins_parcel(message)
+        return self._is_retransmitted_later(message) and settlements.is_retained(message)
 
     def _cannot_wait(self, message: Message) -> bool:
         """Return whether a message has to be delivered now, for its own sake or for that of a request behind it."""

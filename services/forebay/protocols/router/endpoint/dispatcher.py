@@ -379,6 +379,8 @@ class InboundDispatcher:
             return
         if receipt.outcome == pb.OUTCOME_RECEIVED:
             outbox.confirmations.received(part.first, part.first + part.count)
+        elif receipt.outcome == pb.OUTCOME_HANDLED:
+            outbox.confirmations.settle(part.first, part.first + part.count, None)
         else:
             thread.report_dropped(outbox, [part], *failure_of(receipt))
 

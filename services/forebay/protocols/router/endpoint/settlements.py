@@ -29,6 +29,8 @@ class _OpenParcel:
     """The group from which the sender chose this thread, if any."""
     reports_parts: bool
     """Whether each message gets a partial receipt as soon as it is settled."""
+    is_divided: bool = False
+    """Whether its sender keeps the later messages, whatever becomes of the earlier ones."""
     may_have_copy: bool = False
     """Whether the sender has retransmitted since. It would then take a refusal for an unknown outcome."""
     failures: list[tuple[Message, Failure]] = field(default_factory=list)
@@ -78,7 +80,7 @@ class Settlements:
             self.member.finished()
             self._outgoing.settled(message, failure, len(self.open))
         elif message.head.flags & CONFIRM:
-            self._outgoing.settled(message, failure)
+            self._outgoing.settled(message, failure, 0, opened.envelope.first if opened.is_divided else 0)
         elif failure and opened.reports_parts:
             self._outgoing.settled(message, failure, part_of=opened.envelope.first)
         elif failure:
@@ -120,9 +122,20 @@ class Settlements:
         opened = self._parcel_of(message)
         return opened is not None and bool(opened.group) and not opened.may_have_copy
 
-    def begins_parcel(self, message: Message) -> bool:
-        """Return whether a message is the first of its parcel."""
-        return message.sequence in self._streams.get((message.sender, message.head.incarnation), ())
+    def is_retained(self, message: Message) -> bool:
+        """Return whether the sender would retransmit a direct message, but not the earlier ones of its parcel."""
+        opened = self._parcel_of(message)
+        return opened is not None and (opened.is_divided or message.sequence == opened.envelope.first)
+
+    def is_divisible(self, message: Message) -> bool:
+        """Return whether a direct message can have a receipt that concerns no other."""
+        opened = self._parcel_of(message)
+        return opened is not None and (opened.reports_parts or opened.envelope.count == 1)
+
+    def divide(self, message: Message) -> None:
+        """Let the sender retain each message of a divisible parcel until that message is settled."""
+        if opened := self._parcel_of(message):
+            opened.is_divided = opened.reports_parts
 
     def _parcel_of(self, message: Message) -> _OpenParcel | None:
         # An index of its own would cost something for every message.
