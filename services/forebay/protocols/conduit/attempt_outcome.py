@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import TYPE_CHECKING, NamedTuple
 
+from forebay.protocols.conduit.conduits.settings import HEADER_BYTES
+
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
@@ -44,7 +46,8 @@ def judge_attempt(
     if not owed:
         return AttemptOutcome(taken)
     peer, _, _ = owed[0]
-    if has_new_subscriber:
+    # A copy that overfilled the window of an awaited peer would end its session.
+    if has_new_subscriber and (skip_suspended or all(each.window.can_double(HEADER_BYTES) for each in suspended)):
         return AttemptOutcome(0, peer.peer_id)
     if not skip_suspended:
         return AttemptOutcome(0, peer.peer_id, waiting=True)

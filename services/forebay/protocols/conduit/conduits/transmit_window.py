@@ -82,6 +82,11 @@ class TransmitWindow:
         """Number of bytes that may be added; 0 while draining."""
         return 0 if self.draining and self.drains() else self._free()
 
+    def can_double(self, overhead: int) -> bool:
+        """Return whether it could stretch to hold a copy of its samples, each with `overhead` more bytes."""
+        count = self.unacknowledged
+        return 2 * count < self._samples and 2 * self.used + count * overhead < self._limit
+
     def drains(self) -> bool:
         """Return whether the window is still draining."""
         if self.draining and self._free() >= self._resume_at and self.unacknowledged < self._samples:

@@ -254,3 +254,19 @@ def test_gateway_that_returns_with_another_pattern_is_not_absent(plant):
     plant.crash("alarms", ENDED)
     plant.gateway("alarms", ALL, peer_id=b"alarms")
     assert plant.obstacle() == ""
+
+
+@pytest.mark.parametrize(("count", "size"), [(8000, 8), (100, 10_000)])
+def test_repetitions_for_new_subscribers_do_not_end_the_session_of_an_awaited_peer(plant, count, size):
+    vehicle = plant.device("vehicle")
+    plant.net.part(["vehicle"], ["hub"])
+    plant.net.run(SUSPENDED)
+    plant.attempt(count, size)
+    for _ in range(20):
+        plant.hub.subscribe(URI)
+        if not plant.outcome(skip=False).waiting:
+            plant.attempt(count, size)
+    assert plant.outcome(skip=False) == waiting_for(vehicle)
+    plant.net.heal()
+    plant.net.run_until(lambda: len(vehicle.received[URI]) >= count, limit=10)
+    assert (vehicle.received[URI][:count], plant.lost) == (numbered(count, size), 0)
