@@ -79,14 +79,16 @@ class SampleWriter:
         # Unlike `Publisher.deliver`, this returns after one attempt, so that the shovel can report why it waits.
         if obstacle := await publisher.obstacle(durable=self._durable, skip_suspended=self._skip_suspended):
             return Outcome(list(batch), obstacle)
-        lost = publisher.lost_samples
+        client, lost, unmatched = publisher.client, publisher.lost_samples, publisher.unmatched
         result, taken = await publisher.attempt(
             [envelope.message.body for envelope in batch], skip_suspended=self._skip_suspended
         )
         if publisher.lost_samples > lost and not (self._skip_suspended and taken):
             return Outcome(list(batch), str(SamplesLostError(publisher.lost_samples - lost, "a subscriber was away")))
         if taken < result.accepted:
-            return Outcome(list(batch[taken:]), NO_SUBSCRIBER)
+            # A problem would make the shovel back off, and offer a subscriber that has just appeared only one sample.
+            is_for_new_subscriber = (publisher.client, publisher.unmatched) == (client, unmatched)
+            return Outcome(list(batch[taken:]), "" if is_for_new_subscriber else NO_SUBSCRIBER)
         rest = list(batch[result.accepted :])
         if result.reason != "SAMPLE_TOO_LARGE":
             return Outcome(rest, (result.problem or "the node did not accept all samples") if rest else "")

@@ -69,7 +69,8 @@ class FakeOutfeed(FakeService):
 
 
 class FakeConduitPublisher(FakeService):
-    lost_samples = 0
+    client = b"attachment"
+    lost_samples = unmatched = 0
 
     def writer(self):
         return SampleWriter(self)
@@ -86,6 +87,7 @@ class FakeConduitPublisher(FakeService):
         if self.refusal == "session lost":
             self.lost_samples += len(samples) - at
             return result, len(samples)  # None was discarded, as far as the node knows.
+        self.unmatched += result.accepted - at
         return result, at
 
 

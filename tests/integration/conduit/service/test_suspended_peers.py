@@ -171,3 +171,17 @@ async def test_shovel_skips_a_suspended_device(hub, start_device, uri):
     async with open_uri(spec, (hub.server.address, None), "mover") as writer:
         assert await writer.send(batch, print) == Outcome()
     await eventually(lambda: healthy.received == [b"0", b"1"])
+
+
+@pytest.mark.parametrize("hub", ["grpc"], indirect=True)
+async def test_shovel_repeats_its_batch_for_a_restarted_device_without_reporting_a_problem(hub, start_device, caplog):
+    dead = await start_device()
+    await (await hub.client.publisher(URI)).deliver([b"0"])
+    await cut_off(hub, dead)
+    spec = ConduitDestination.model_validate({"name": "press", "uri": URI})
+    batch = [SimpleNamespace(message=SimpleNamespace(body=body)) for body in (b"1", b"2")]
+    async with open_uri(spec, (hub.server.address, None), "mover") as writer:
+        sending = asyncio.create_task(writer.send(batch, print))
+        await until_logged(caplog, dead)
+        await start_device()
+        assert await sending == Outcome(batch)
