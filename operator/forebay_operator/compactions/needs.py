@@ -5,7 +5,7 @@ from pathlib import PurePosixPath
 
 from forebay.api.v1alpha1 import CompactionSpec, Job, TargetKind
 from forebay.util.bucket_uris import is_in_bucket
-from forebay.util.sizes import GIBIBYTE
+from forebay.util.sizes import GIBIBYTE, MEBIBYTE
 
 _STORE, _OUTCOME_LOG = "forebay.store.v1.StoreService", "forebay.outfeed.v1.OutcomeLogService"
 _METHODS = {
@@ -28,6 +28,11 @@ def min_overhead(spec: CompactionSpec) -> int | None:
     a backfill.
     """
     return GIBIBYTE if called_methods(spec) or spec.job is Job.BACKFILL else None
+
+
+def overhead_of(heap: int, minimum: int) -> int:
+    """Return the bytes that Spark requests beside the Java heap of a Python job."""
+    return max(minimum, heap * 2 // 5 // MEBIBYTE * MEBIBYTE)
 
 
 def uses_bucket(spec: CompactionSpec) -> bool:

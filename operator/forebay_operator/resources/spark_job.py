@@ -3,7 +3,7 @@
 from forebay.api.v1alpha1 import CompactionSpec
 from forebay.util.sizes import MEBIBYTE
 from forebay_operator.body import Body
-from forebay_operator.compactions.needs import LOCAL, min_overhead
+from forebay_operator.compactions.needs import LOCAL, min_overhead, overhead_of
 from forebay_operator.resources.body import non_empty, quantity
 from forebay_operator.resources.purge import ignore_disruptions
 from forebay_operator.resources.spark_pods import DRIVER, run_template
@@ -48,7 +48,6 @@ def resources(spec: CompactionSpec) -> Body:
     """Return requests and limits: the heap plus the overhead that Spark would request for Python."""
     driver = spec.driver
     heap = driver.memory
-    overhead = min_overhead(spec) or MIN_OVERHEAD
-    memory = quantity(heap + max(overhead, heap * 2 // 5 // MEBIBYTE * MEBIBYTE))
+    memory = quantity(heap + overhead_of(heap, min_overhead(spec) or MIN_OVERHEAD))
     limits = {"memory": memory, **non_empty(cpu=driver.core_limit)}
     return {"requests": {"cpu": driver.core_request, "memory": memory}, "limits": limits}

@@ -3,7 +3,7 @@
 from forebay.api.v1alpha1 import CompactionSpec, Job, SparkDriver, SparkExecutor, Store
 from forebay.util.sizes import MEBIBYTE
 from forebay_operator.body import Body
-from forebay_operator.compactions.needs import min_overhead
+from forebay_operator.compactions.needs import min_overhead, overhead_of
 from forebay_operator.resources.body import non_empty, quantity
 from forebay_operator.resources.probes import probe
 from forebay_operator.resources.spark_account import driver_account
@@ -26,6 +26,10 @@ CONFIGURATION = {
 }
 IPV6 = {"spark.kubernetes.driver.service.ipFamilies": "IPv6"}
 """A driver listens only on its pod's first address, but Spark asks for an IPv4 Service by default."""
+OVERHEAD_RULES = frozenset(
+    {"spark.driver.minMemoryOverhead", "spark.driver.memoryOverheadFactor", "spark.kubernetes.memoryOverheadFactor"}
+)
+"""The settings of a user that a fixed overhead would override."""
 SMALL_HEAP = 512 * MEBIBYTE
 SMALL_DRIVER_OVERHEAD = 512 * MEBIBYTE
 SMALL_MESSAGE_LIMIT = 16 * MEBIBYTE
@@ -76,6 +80,11 @@ def _configuration(run: SparkRun) -> dict[str, str]:
     if overhead := min_overhead(spec):
         driver_overhead = SMALL_DRIVER_OVERHEAD if _is_small(run, spec.driver) else overhead
         configuration["spark.driver.minMemoryOverhead"] = mebibytes(driver_overhead)
+        if not OVERHEAD_RULES.intersection(spec.spark_conf):
+            # The Spark operator sizes the driver. Before 2.3, it does so with a Spark that does not know the minimum.
+            configuration["spark.driver.memoryOverhead"] = mebibytes(
+                overhead_of(_heap(run, spec.driver), driver_overhead)
+            )
         configuration["spark.executor.minMemoryOverhead"] = mebibytes(overhead)
     if spec.is_continuous:
         # Otherwise Spark counts lost executors for as long as the job runs, and ends it after a few.

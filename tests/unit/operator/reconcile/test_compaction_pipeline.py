@@ -59,6 +59,7 @@ def assert_runs_on_any_node_with_credentials(run):
         pod = run[part]["template"]["spec"]
         is_light = part == "driver" and run["arguments"][0] == "archive"
         assert run["sparkConf"][f"spark.{part}.minMemoryOverhead"] == ("512m" if is_light else "1024m")
+        assert run["sparkConf"]["spark.driver.memoryOverhead"] == run["sparkConf"]["spark.driver.minMemoryOverhead"]
         assert "affinity" not in pod
         assert not any("persistentVolumeClaim" in volume for volume in pod["volumes"])
         assert pod["volumes"][0]["secret"]["secretName"] == "nightly-compaction-tls"
