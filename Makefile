@@ -82,7 +82,7 @@ TOUR = PATH="$(abspath $(BIN)):$$PATH" python examples/tour/runner --namespace '
 
 .PHONY: tour
 tour: venv-commands ## Build the images, and run docs/tour.md on the current cluster: kind, minikube, k3d, or any other with REGISTRY
-	@$(TOUR) --builder '$(BUILDER)' --registry '$(TOUR_REGISTRY)' $(ARGS)
+	@$(TOUR) --builder '$(BUILDER)' --registry '$(TOUR_REGISTRY)' $(if $(VALUES),--values '$(VALUES)') $(ARGS)
 
 .PHONY: tour-clean
 tour-clean: venv-commands ## Remove what `make tour` created in that cluster
@@ -145,7 +145,7 @@ test-released: venv ## Run the examples and the client and command tests of earl
 	$(BIN)/pytest -m extended --capture=no -o faulthandler_timeout=0 $(RELEASED_PROGRAMS) $(ARGS)
 
 .PHONY: test-peers
-test-peers: venv ## Run the tests marked `extended`: against older releases, Traefik, Envoy, rabbitmqadmin and Telegraf
+test-peers: venv ## Run the tests marked `extended`: against older releases, Traefik, Envoy, rabbitmqadmin, Telegraf and Flux
 	tests/support/peers/scripts/install-monitors.sh
 	tests/support/peers/scripts/install-ingresses.sh
 	$(ALL_TESTS) -m extended --ignore=$(RELEASED_PROGRAMS) --ignore=$(PATTERNS)

@@ -25,8 +25,14 @@ case "$call" in
   "helm install"*) cat "${{KUBECONFIG%%:*}}" > "$HOME/pinned"; printf %s "$HELM_KUBECONTEXT" > "$HOME/helm-context" ;;
 esac
 """
-READS = re.compile(r"kubectl (config view|get|version) |helm version|\w+ info")
+READS = re.compile(r"kubectl (config view|get|version) |helm (version|template)|\w+ info|minikube image ls")
 MINIKUBE = [{"name": "cluster_info", "extension": {"provider": "minikube.sigs.k8s.io"}}]
+LOADED = (
+    'case "$(cat "$HOME/calls")" in *"-spark:tour"*"image load"*"-spark:tour"*"image load"*) '
+    'echo localhost/forebay-spark:tour ;; *"-spark:tour"*"image load"*"-spark:tour"*) ;; '
+    '*"image load"*) echo localhost/forebay:tour ;; esac'
+)
+"""What minikube lists: the image that it has just loaded."""
 REGISTRY = "--registry=registry.example/team"
 
 
@@ -152,6 +158,7 @@ def machine(tmp_path):
 )
 def test_images_are_built_and_loaded_into_a_local_cluster_without_a_question(machine, context, builder, save, load):
     machine.use(*context)
+    machine.answers["minikube image ls"] = LOADED
     assert "[y/N]" not in machine.run(f"--builder={builder}")
     images = ["localhost/forebay:tour", "localhost/forebay-spark:tour"]
     changes = machine.changes()
@@ -171,6 +178,25 @@ def test_failed_import_into_k3d_stops_the_tour_although_k3d_reports_success(mach
     machine.answers["k3d image import"] = f'echo "{line}" >&2; echo Successfully imported'
     assert f"k3d did not import localhost/forebay:tour: {problem}" in machine.run(status=1)
     assert machine.changes()[-1].startswith("k3d image import")
+
+
+@pytest.mark.slow
+def test_image_that_minikube_has_not_loaded_stops_the_tour(machine):
+    machine.use("lab", "https://192.168.49.2:8443", MINIKUBE)
+    earlier_image = 'case "$(cat "$HOME/calls")" in *"image rm"*) ;; *) echo localhost/forebay:tour ;; esac'
+    machine.answers["minikube image ls"] = earlier_image
+    assert "minikube did not load localhost/forebay:tour" in machine.run(status=1)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "problem"), [("slow", ""), ("fast", "service.storageClass is fast")])
+def test_values_reach_helm_and_can_replace_the_default_storage_class(machine, tmp_path, name, problem):
+    machine.has("storageclasses", body("StorageClass", "slow"))
+    values = tmp_path / "my values.yaml"
+    values.write_text(f"service:\r\n  storageClass: {name}\r\nvalkey: {{storageClass: slow}}\r\n", "utf-8-sig")
+    printed = machine.run("--images", "a:1", "b:1", "--values", values, status=bool(problem))
+    assert problem in printed
+    assert machine.changes() == [] if problem else f"--values {values}" in machine.installation()
 
 
 @pytest.mark.slow

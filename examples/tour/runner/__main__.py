@@ -2,7 +2,9 @@
 
 import argparse
 import re
+import shlex
 import sys
+from pathlib import Path
 
 import additions
 import checks
@@ -33,6 +35,7 @@ def tour(options: argparse.Namespace) -> None:
                 [] if options.images or options.registry else checks.loader(context),
                 [] if options.images else checks.one_platform(),
                 checks.versions(),
+                checks.storage_classes(checks.chart_values(options.values)),
                 checks.capacity(),
                 checks.other_installations(namespace),
             )
@@ -42,7 +45,7 @@ def tour(options: argparse.Namespace) -> None:
             Images(*options.images) if options.images else build_and_load(options.builder, options.registry, context)
         )
         try:
-            install_and_follow(namespace, images, engine, locked_down=options.locked_down)
+            install_and_follow(namespace, images, engine, options.values, locked_down=options.locked_down)
         except TourError as error:
             remedy = f"See `kubectl get pods -n {namespace}`. To start again, first run `{clean_command(namespace)}`."
             raise TourError(f"{error}\n{remedy}") from error
@@ -56,9 +59,11 @@ def choose_engine(namespace: str) -> str:
     return "Job"
 
 
-def install_and_follow(namespace: str, images: Images, engine: str, *, locked_down: bool) -> None:
+def install_and_follow(namespace: str, images: Images, engine: str, values: Path | None, *, locked_down: bool) -> None:
     crds = cluster.crds()
     helm_options = f"--hide-notes {images.helm_options()}"
+    if values:
+        helm_options += f" --values {shlex.quote(str(values))}"
     # The chart itself leaves CRDs alone only if no release owns them.
     if any("meta.helm.sh/release-name" in each["metadata"]["annotations"] for each in crds):
         helm_options += " --set crds.enabled=false"
@@ -149,6 +154,7 @@ def main() -> None:
     parser.add_argument("--builder", default="", help="docker, podman or buildah")
     parser.add_argument("--registry", default="", help="push the images there, instead of loading them")
     parser.add_argument("--images", nargs=2, type=tagged_image, metavar=("IMAGE", "SPARK_IMAGE"), help="build nothing")
+    parser.add_argument("--values", type=Path, metavar="FILE", help="a file with values for the chart")
     parser.add_argument("--engine", choices=ENGINES, help="use this engine, and look for no Spark operator")
     parser.add_argument("--locked-down", action="store_true", help="narrow the NetworkPolicies, and add access rules")
     parser.add_argument("--yes", action="store_true", help="do not ask before changing a cluster that is not local")

@@ -7,6 +7,7 @@ import shutil
 import string
 from collections.abc import Iterable, Iterator
 from pathlib import Path
+from typing import Any
 
 import yaml
 from shell import TourError, get, output
@@ -73,9 +74,29 @@ def numbers(version: str) -> list[int]:
     return [int(number) for number in re.findall(r"\d+", version)]
 
 
+def chart_values(path: Path | None) -> dict[str, Any]:
+    """Return the Helm values in a file. Raises `TourError` unless the chart accepts them."""
+    if path is None:
+        return {}
+    output("helm", "template", "charts/forebay", "--kube-version=1.30", "--set=crds.enabled=false", f"--values={path}")
+    return yaml.safe_load(path.read_bytes()) or {}
+
+
+def storage_classes(values: dict[str, Any]) -> Iterator[str]:
+    classes = [each["metadata"] for each in get("storageclasses")]
+    has_default = any(each.get("annotations", {}).get(DEFAULT_CLASS) == "true" for each in classes)
+    chosen = {f"{part}.storageClass": (values.get(part) or {}).get("storageClass") for part in ("service", "valkey")}
+    if not has_default and (unset := [value for value, name in chosen.items() if not name]):
+        yield (
+            f"the cluster has no default storage class; annotate one with {DEFAULT_CLASS}=true, "
+            f"or set {' and '.join(unset)} in the file of VALUES"
+        )
+    for value, name in chosen.items():
+        if name and name not in (each["name"] for each in classes):
+            yield f"{value} is {name}, but the cluster has no such storage class"
+
+
 def capacity() -> Iterator[str]:
-    if not any(each["metadata"].get("annotations", {}).get(DEFAULT_CLASS) == "true" for each in get("storageclasses")):
-        yield f"the cluster has no default storage class; annotate one with {DEFAULT_CLASS}=true"
     memory = sum(in_bytes(node["status"]["allocatable"]["memory"]) for node in get("nodes"))
     if memory < MEMORY:
         yield f"the nodes have {memory / 2**30:.1f} GiB of memory for pods; give the cluster 4 GiB"

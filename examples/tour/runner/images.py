@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from shell import TourError, run, run_and_read
+from shell import TourError, output, run, run_and_read
 
 from cluster import Context, platforms
 
@@ -66,7 +66,16 @@ def load(builder: str, image: str, context: Context) -> None:
             run(f"{builder} push {image} docker-archive:{archive}:{image}")
         else:
             run(f"{builder} save -o {archive} {image}")
+        if context.tool == "minikube" and is_in_minikube(image, context):
+            # The image of an earlier tour would hide a failure.
+            run(shlex.join(["minikube", "image", "rm", image, "--profile", context.cluster]))
         printed = run_and_read(LOADERS[context.tool].format(archive=archive, cluster=shlex.quote(context.cluster)))
+    remedy = "Check the free disk space of the nodes, and run `make tour` again."
     if context.tool == "k3d" and (failure := K3D_FAILURE.search(printed)):
-        remedy = "Check the free disk space of the nodes, and run `make tour` again."
         raise TourError(f"k3d did not import {image}: {failure[0].strip()}\n{remedy}")
+    if context.tool == "minikube" and not is_in_minikube(image, context):
+        raise TourError(f"minikube did not load {image}, although it reported no error\n{remedy}")
+
+
+def is_in_minikube(image: str, context: Context) -> bool:
+    return image in output("minikube", "image", "ls", "--profile", context.cluster).split()
