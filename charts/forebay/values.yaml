@@ -161,8 +161,8 @@ networkPolicy:
   metrics: null
   # Create the operator's policy: ingress to its health port, and egress to DNS, the API server and the services.
   enabled: true
-  # Ports on which pods reach the API server.
-  apiServerPorts: [443, 6443]
+  # Ports of the API server's endpoints. Minikube uses 8443, and MicroK8s 16443.
+  apiServerPorts: [443, 6443, 8443, 16443]
   # Networks of the API server's endpoints, e.g. `192.0.2.0/28`. If empty, its ports are allowed to any address.
   apiServerCidrs: []
   # Egress policies for namespaces that deny egress by default. In any other namespace, these policies block all

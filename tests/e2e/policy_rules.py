@@ -1,4 +1,4 @@
-"""Translates NetworkPolicies into nftables rules for the traffic between the pods of the test cluster."""
+"""Translates NetworkPolicies into nftables rules for the traffic of the pods of the test cluster."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -39,9 +39,11 @@ def pods_of(namespace: Body, bodies: Sequence[Body]) -> Iterator[Pod]:
 def ruleset(pods: Sequence[Pod], policies: Sequence[Body]) -> str:
     """Return a script that replaces the table. A pod that it does not know yet neither sends nor receives.
 
-    The node's own traffic, such as a probe, is not forwarded, and so always passes, as Kubernetes requires.
+    The node's own traffic, such as a probe, is not forwarded, and so always passes, as Kubernetes requires. Traffic to
+    the node, which runs the API server, needs an egress rule for the port of the endpoint, not that of its Service.
     """
     chains = "".join(_chain(direction, pods, policies) for direction in ("Egress", "Ingress"))
+    chains += _node_chain(pods, policies)
     return f"add table {TABLE}\ndelete table {TABLE}\ntable {TABLE} {{\n{chains}}}\n"
 
 
@@ -57,10 +59,39 @@ def _chain(direction: str, pods: Sequence[Pod], policies: Sequence[Body]) -> str
     return f"chain {direction} {{\n{body}\n}}\n"
 
 
+def _node_chain(pods: Sequence[Pod], policies: Sequence[Body]) -> str:
+    lines = ["type filter hook input priority 0; policy accept;", "ct state established,related accept"]
+    for pod in pods:
+        lines += [f"ip saddr {pod.ip} {match} accept" for match in _allowed_at_node(pod, policies)]
+    lines.append(f"ip saddr {POD_NETWORK} iifname != lo drop")
+    body = "\n".join(lines)
+    return f"chain Node {{\n{body}\n}}\n"
+
+
+def _allowed_at_node(pod: Pod, policies: Sequence[Body]) -> Iterator[str]:
+    """Yield a match for each address and port of the node that a pod may reach."""
+    node = Pod("", "", {}, {}, {})
+    specs = _specs("Egress", pod, policies)
+    if not specs:
+        yield ""
+    for rule in (rule for spec in specs for rule in spec.get("egress", ())):
+        blocks = [peer["ipBlock"] for peer in rule.get("to", ()) if "ipBlock" in peer]
+        for address in map(_destination, blocks) if rule.get("to") else [""]:
+            yield from (f"{address} {ports}" for ports in _ports(rule, node))
+
+
+def _destination(block: Body) -> str:
+    return " ".join([f"ip daddr {block['cidr']}", *(f"ip daddr != {each}" for each in block.get("except", ()))])
+
+
+def _specs(direction: str, pod: Pod, policies: Sequence[Body]) -> list[Body]:
+    specs = [each["spec"] for each in policies if each["metadata"]["namespace"] == pod.namespace]
+    return [spec for spec in specs if direction in spec["policyTypes"] and _selects(spec["podSelector"], pod.labels)]
+
+
 def _allowed_ports(direction: str, pod: Pod, other: Pod, policies: Sequence[Body]) -> Iterator[str]:
     """Yield a match for each port that the policies of `pod` allow with `other`. An empty one matches all ports."""
-    specs = [each["spec"] for each in policies if each["metadata"]["namespace"] == pod.namespace]
-    specs = [spec for spec in specs if direction in spec["policyTypes"] and _selects(spec["podSelector"], pod.labels)]
+    specs = _specs(direction, pod, policies)
     if not specs:
         yield ""
     for rule in (rule for spec in specs for rule in spec.get(direction.lower(), ())):

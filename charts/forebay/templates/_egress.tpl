@@ -4,12 +4,15 @@ app.kubernetes.io/part-of: forebay
 app.kubernetes.io/managed-by: forebay-operator
 {{- end -}}
 
+{{/* A policy sees the port of the endpoint, which is 5353 on OpenShift. */}}
 {{- define "forebay.egress.dns" -}}
 - ports:
+    {{- range list 53 5353 }}
     - protocol: UDP
-      port: 53
+      port: {{ . }}
     - protocol: TCP
-      port: 53
+      port: {{ . }}
+    {{- end }}
 {{- end -}}
 
 {{/* A NetworkPolicy can select the API server only by its ports and addresses. */}}

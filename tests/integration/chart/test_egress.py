@@ -37,7 +37,8 @@ def test_each_pod_may_reach_what_it_needs(policies):
     for name, labels in pods.items():
         rules = rules_for(policies, labels)
         ports = {port["port"] for rule in rules for port in rule.get("ports", ())}
-        assert ports == ({53, 9000, 443, 6443} if name in ("hub-store", "driver") else {53, 9000}), name
+        api_server = {443, 6443, 8443, 16443} if name in ("hub-store", "driver") else set()
+        assert ports == {53, 5353, 9000} | api_server, name
         [[peer]] = (rule["to"] for rule in rules if "ports" not in rule)
         assert all(selects(peer["podSelector"], other) for other in pods.values())
 
