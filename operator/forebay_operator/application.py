@@ -14,9 +14,10 @@ import structlog
 from forebay.runtime import Address, BackoffSettings, Supervisor, SystemClock
 from forebay.runtime.monitoring.metrics import make_registry
 from forebay.runtime.signals import Signals
+from forebay_operator.crd_check import CrdCheck
 from forebay_operator.errors import KubeError, LeadershipLostError
 from forebay_operator.handlers import watch
-from forebay_operator.health import HealthServer, Heartbeat
+from forebay_operator.health import API_SERVER, HealthServer, Heartbeat, warn_until_answered
 from forebay_operator.kube import Kind, KubeClient, connect
 from forebay_operator.kube.index import ALL_NAMESPACES
 from forebay_operator.kube.kinds import RESOURCES
@@ -24,6 +25,7 @@ from forebay_operator.leadership import leadership
 from forebay_operator.metrics import (
     ArchiveCollector,
     BackupCollector,
+    CrdCollector,
     Metrics,
     NamespaceCollector,
     QueueCollector,
@@ -66,6 +68,8 @@ class Application:
         self.registry.register(ArchiveCollector(self._reconciler.compactions.archives))
         self.registry.register(NamespaceCollector(self._reconciler.namespaces))
         self.registry.register(SecretWatchCollector(context.secret_watch))
+        self._crds = CrdCheck(kube)
+        self.registry.register(CrdCollector(self._crds))
         self._readiness = ReadinessCollector(context.known)
         self.registry.register(self._readiness)
 
@@ -83,6 +87,7 @@ class Application:
             tasks.spawn("poll Secrets", self._reconciler.secret_polls.run, RESTART)
             tasks.spawn("verify", self._reconciler.verify, RESTART)
             tasks.spawn("namespaces", self._reconciler.namespaces.monitor, RESTART)
+            tasks.spawn("CRDs", self._crds.run, RESTART)
             raise await tasks.crashed()
         finally:
             await tasks.close()
@@ -141,13 +146,15 @@ async def operate(settings: Settings, namespace: str, http: Address) -> None:
     heartbeat = Heartbeat(clock)
     async with Signals() as signals, connected(heartbeat, len(settings.namespaces) or 1) as (kube, pods):
         application = Application(settings, namespace, kube, pods)
-        application.heartbeats["API server"] = heartbeat
+        application.heartbeats[API_SERVER] = heartbeat
         server = HealthServer(application.heartbeats, application.registry)
         await server.start(http)
+        warning = asyncio.create_task(warn_until_answered(heartbeat, kube.address))
         try:
             work = lead(application, kube, namespace) if settings.leader_election else application.run()
             await until(signals.stop, work)
         finally:
+            warning.cancel()
             await server.stop()
 
 

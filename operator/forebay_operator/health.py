@@ -1,7 +1,9 @@
-"""The operator's HTTP endpoints: /healthz for probes and /metrics for Prometheus."""
+"""The operator's HTTP endpoints: /healthz and /readyz for probes, and /metrics for Prometheus."""
 
+import asyncio
 from collections.abc import Mapping
 
+import structlog
 from aiohttp import web
 from prometheus_client import CollectorRegistry
 
@@ -12,17 +14,25 @@ from forebay.runtime.network.dual_stack import dualstack_socket
 
 MAX_SILENCE_SECONDS = 180.0
 """Time without a heartbeat after which /healthz fails, so that the operator is restarted."""
+API_SERVER = "API server"
+"""The name of the heartbeat that /readyz waits for."""
+WARNING_SECONDS = 10.0
+"""Interval of the warning while the API server has never answered."""
+
+log = structlog.stdlib.get_logger(__name__)
 
 
 class Heartbeat:
     """The time of the last sign of activity from a component, such as the API server."""
 
     def __init__(self, clock: Clock) -> None:
+        self.has_beaten = False
         self._clock = clock
         self._last = clock.monotonic()
 
     def beat(self) -> None:
         """Record a heartbeat."""
+        self.has_beaten = True
         self._last = self._clock.monotonic()
 
     @property
@@ -31,15 +41,29 @@ class Heartbeat:
         return self._clock.monotonic() - self._last
 
 
+async def warn_until_answered(heartbeat: Heartbeat, address: str) -> None:
+    """Log the likely cause of the API server's silence, until its first answer."""
+    await asyncio.sleep(WARNING_SECONDS)
+    while not heartbeat.has_beaten:
+        log.warning(
+            "the API server has not answered yet, so the operator is not ready",
+            address=address,
+            remedy="A NetworkPolicy probably blocks it. The chart values networkPolicy.apiServerPorts and "
+            "networkPolicy.apiServerCidrs must allow the port and the address that "
+            "`kubectl get endpointslice kubernetes --namespace default` shows.",
+        )
+        await asyncio.sleep(WARNING_SECONDS)
+
+
 class HealthServer:
-    """The HTTP server for /healthz and /metrics."""
+    """The HTTP server for /healthz, /readyz and /metrics."""
 
     def __init__(self, heartbeats: Mapping[str, Heartbeat], registry: CollectorRegistry) -> None:
         """`heartbeats` are checked by /healthz; the mapping may change later."""
         self._heartbeats = heartbeats
         self._registry = registry
         application = web.Application()
-        application.add_routes([web.get("/healthz", self.healthz), web.get("/metrics", self.metrics)])
+        application.add_routes(web.get(f"/{page.__name__}", page) for page in (self.healthz, self.readyz, self.metrics))
         self._runner = HttpRunner(application, "health", shutdown_timeout=2.0)
 
     async def start(self, address: Address) -> None:
@@ -65,6 +89,12 @@ class HealthServer:
         is_healthy = all(silence <= MAX_SILENCE_SECONDS for silence in silences.values())
         lines = (f"{name}: last heartbeat {silence:.0f} s ago\n" for name, silence in silences.items())
         return web.Response(text="".join(lines), status=200 if is_healthy else 503)
+
+    async def readyz(self, request: web.Request) -> web.Response:
+        """Respond with 503 until the API server has answered, and from then on with 200."""
+        if self._heartbeats[API_SERVER].has_beaten:
+            return web.Response(text="ready\n")
+        return web.Response(text="the API server has not answered yet; see the operator's log\n", status=503)
 
     async def metrics(self, request: web.Request) -> web.Response:
         """Respond with the current metrics."""

@@ -44,7 +44,7 @@ def run(
         ),
     ],
     http: Annotated[
-        str, typer.Option("--http", metavar="HOST:PORT", help="Listen address for /healthz and /metrics.")
+        str, typer.Option("--http", metavar="HOST:PORT", help="Listen address for the probes and /metrics.")
     ] = DEFAULT_HTTP,
     version: VersionOption = False,
 ) -> None:

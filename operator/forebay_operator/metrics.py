@@ -14,6 +14,7 @@ from forebay_operator.compactions import RunCounts, State
 from forebay_operator.compactions.backups import BackupHealth
 from forebay_operator.compactions.run import parse_time
 from forebay_operator.conditions import is_paused
+from forebay_operator.crd_check import CrdCheck
 from forebay_operator.kube import KubeClient
 from forebay_operator.kube.kinds import ANNOUNCER, CONDUIT_NODE, OUTFEED, ROUTER, SHOVEL, SPILL, STORE
 from forebay_operator.kube.secret_watch import SecretWatch
@@ -109,6 +110,18 @@ class SecretWatchCollector(Collector):
         for namespace, is_polled in self._watch.polled.items():
             family.add_metric((namespace or "*",), is_polled)
         yield family
+
+
+class CrdCollector(Collector):
+    """Collects the number of outdated CRDs."""
+
+    def __init__(self, check: CrdCheck) -> None:
+        self._check = check
+
+    def collect(self) -> Iterator[Metric]:
+        """Yield the current value."""
+        description = "CRDs that are from an earlier release than the operator."
+        yield GaugeMetricFamily("forebay_operator_outdated_crds", description, value=len(self._check.outdated))
 
 
 class ReadinessCollector(Collector):

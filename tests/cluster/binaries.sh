@@ -12,4 +12,5 @@ install() { # directory argument...
 }
 
 install conda kubernetes-{server,node,client}"=1.34.3" "kubernetes-helm=${HELM_VERSION:-3.19}" coredns=1.8.4 etcd=3.4.16
+install helm-4 --no-deps kubernetes-helm=4.2.0
 install oldest-kubernetes --no-deps kubernetes-server=1.30.3

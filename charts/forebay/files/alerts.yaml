@@ -548,6 +548,16 @@ groups:
             Services keep running, but no change is applied, no certificate is renewed and no scheduled job starts.
             Check the operator's pod. If it is running, check that Prometheus selects its ServiceMonitor (chart value
             monitoring.labels).
+      - alert: ForebayCrdsOutdated
+        expr: max by (namespace) (forebay_operator_outdated_crds) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "CRDs are older than the operator in {{ $labels.namespace }}."
+          runbook: >-
+            Kubernetes drops the fields that they lack. Repeat `helm upgrade`, adding `--server-side=true --force-conflicts`
+            for Helm 4, or apply the chart's CRDs if you manage them yourself. Then apply your manifests again.
       - alert: ForebayReconcileErrors
         expr: sum by (namespace, kind) (increase(forebay_operator_reconciles_total{outcome="error"}[15m])) > 3
         for: 15m
@@ -577,7 +587,7 @@ groups:
           summary: "ScheduledBackup {{ $labels.backup }} is overdue."
           runbook: >-
             Earlier backups are kept. `kubectl describe scheduledbackups.forebay.dev` shows the cause under Ready.
-            Correct it, then set the annotation forebay.dev/backup-now to a new value to take a backup at once.
+            Correct it, then run `kubectl forebay backup-now NAME` to take a backup at once.
       - alert: ForebayCompactionFails
         expr: >-
           sum by (namespace, compaction) (

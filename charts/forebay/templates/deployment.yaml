@@ -89,9 +89,9 @@ spec:
             timeoutSeconds: 5
           readinessProbe:
             httpGet:
-              path: /healthz
+              path: /readyz
               port: health
-            periodSeconds: 10
+            periodSeconds: 5
             timeoutSeconds: 5
           resources:
             {{- include "forebay.operatorResources" . | nindent 12 }}

@@ -8,13 +8,12 @@ from typing import NamedTuple
 
 from pydantic import ValidationError
 
+from forebay.api.annotations import BACKUP_NOW
 from forebay.api.v1alpha1.scheduledbackup import LastBackup, ScheduledBackupSpec
 from forebay_operator.body import Body
 from forebay_operator.compactions.run import Run, State, Trigger, format_time, newest_first, parse_time
 from forebay_operator.compactions.schedule import Schedule
 
-REQUEST = "forebay.dev/backup-now"
-"""The annotation whose every new value starts a backup."""
 KEPT_JOBS = 3
 
 
@@ -31,7 +30,7 @@ def due_run(backup: Body, schedule: Schedule, runs: Sequence[Run], now: datetime
     Its name depends only on its causes, so an operator that restarts never starts it twice.
     """
     metadata, scheduled = backup["metadata"], schedule.last(now)
-    causes = metadata["uid"], metadata["generation"], scheduled, (metadata.get("annotations") or {}).get(REQUEST)
+    causes = metadata["uid"], metadata["generation"], scheduled, (metadata.get("annotations") or {}).get(BACKUP_NOW)
     name = f"{metadata['name']}-backup-{hashlib.sha256(' '.join(map(str, causes)).encode()).hexdigest()[:10]}"
     if any(run.name == name or not run.state.is_final for run in runs):
         return None

@@ -3,15 +3,16 @@
 from dataclasses import dataclass, replace
 from datetime import datetime
 
+from forebay.api.annotations import BACKUP_NOW
 from forebay.api.v1alpha1.scheduledbackup import ScheduledBackupSpec
 from forebay_operator.body import Body
 from forebay_operator.compactions import Run, Schedule, State, newest_first
-from forebay_operator.compactions.backups import REQUEST, BackupHealth, due_run, last_backup, overdue_at
+from forebay_operator.compactions.backups import BackupHealth, due_run, last_backup, overdue_at
 from forebay_operator.compactions.run import format_time
 from forebay_operator.conditions.common import FALSE, TRUE, ConditionState, ResourceIssue, build_status
 from forebay_operator.conditions.compaction import MAX_EARLIER_RUNS
 
-RERUN = f"to run it again, give the annotation {REQUEST} a new value"
+RERUN = f"to run it again, give the annotation {BACKUP_NOW} a new value"
 
 
 @dataclass

@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.api import Violation
+from forebay.api.annotations import PAUSED as PAUSED_ANNOTATION
 from forebay.api.manifests import read_object
 from forebay.pb.outfeed.v1 import outfeed_pb2
 from forebay.runtime import FieldViolation
@@ -23,7 +24,6 @@ MAX_VIOLATIONS = 5
 
 TRUE, FALSE, UNKNOWN = "True", "False", "Unknown"
 
-PAUSED_ANNOTATION = "forebay.dev/paused"
 
 EXACT_UP_TO = 100
 

@@ -54,6 +54,11 @@ class KubeClient:
         self._api = api
         self._answered = answered
 
+    @property
+    def address(self) -> str:
+        """The URL of the API server."""
+        return str(self._api.configuration.host)
+
     async def close(self) -> None:
         """Close the connections."""
         await self._api.close()  # type: ignore[no-untyped-call]
@@ -243,7 +248,8 @@ class KubeClient:
             response = await self._dynamic.request(
                 method, path, serialize=False, query_params=[], _request_timeout=TIMEOUT, **options
             )
-            body: Body = await response.json()
+            # The API server labels some JSON as plain text, such as the index of its schemas.
+            body: Body = json.loads(await response.read())
         except FAILURES as failure:
             error = to_kube_error(f"{method} {path}", failure)
             if not isinstance(error, UnavailableError):

@@ -5,12 +5,13 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple
 
+from forebay.api.annotations import PAUSED as PAUSED_ANNOTATION
 from forebay.api.store_names import NAME_FIELDS
 from forebay.api.v1alpha1.store_grant import Grant
 from forebay.util.qualified_names import DEFAULT_HOST
 from forebay_operator.body import Body, Identity, identity_of, is_terminating
 from forebay_operator.conditions import ResourceIssue, is_paused
-from forebay_operator.conditions.common import PAUSED_ANNOTATION, join_names
+from forebay_operator.conditions.common import join_names
 from forebay_operator.errors import NotGrantedError, ReconcileError
 from forebay_operator.team_names import client_name, configured_name, home_name, home_namespace, is_foreign, relocated
 from forebay_operator.teams.confinement import confined, formerly_served, is_suspended, retained

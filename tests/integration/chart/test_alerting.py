@@ -159,6 +159,14 @@ CASES = {
         "The operator has reported no metrics for 10 minutes.",
         (("peer", ""), ("pod", ""), ("namespace", "")),
     ),
+    "CRDs are outdated": Case(
+        "ForebayCrdsOutdated",
+        {"forebay_operator_outdated_crds": "2x15"},
+        11,
+        "CRDs are older than the operator in news.",
+        (("peer", ""), ("pod", "")),
+    ),
+    "CRDs are current": Case("ForebayCrdsOutdated", {"forebay_operator_outdated_crds": "0x15"}, 11),
     "the operator is idle": Case("ForebayOperatorDown", {"forebay_operator_queue_length": "0x15"}, 11),
     "an archive has never committed": Case("ForebayArchiveStalled", ARCHIVE_LAG, 16, *STALLED),
     "an archive has stopped committing": Case(

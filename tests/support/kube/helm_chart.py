@@ -36,9 +36,11 @@ class HelmError(AssertionError):
     """Helm failed; the message is what it printed."""
 
 
-def helm(*arguments: object, stdin: str = "", environment: Mapping[str, str] | None = None) -> str:
+def helm(
+    *arguments: object, stdin: str = "", environment: Mapping[str, str] | None = None, executable: Path | None = None
+) -> str:
     """Run Helm and return its output. Raises `HelmError`."""
-    executable = program("helm")
+    executable = str(executable) if executable else program("helm")
     assert executable, "needs helm"
     command = [executable, *map(str, arguments)]
     environment = {**(environment or os.environ), "GOGC": "400"}

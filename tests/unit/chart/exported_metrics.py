@@ -59,6 +59,7 @@ from forebay_operator.compactions.backups import BackupHealth
 from forebay_operator.metrics import (
     ArchiveCollector,
     BackupCollector,
+    CrdCollector,
     Metrics,
     NamespaceCollector,
     QueueCollector,
@@ -184,6 +185,7 @@ def operator_labels() -> Labels:
     counts = RunCounts(last_success=datetime.now(UTC), figures=STORED_BYTES)
     registry.register(RunCollector({Key("Compaction", "news", "nightly"): counts}))
     registry.register(NamespaceCollector(SimpleNamespace(accessible=["news"], denied=[])))
+    registry.register(CrdCollector(SimpleNamespace(outdated=[])))
     registry.register(SecretWatchCollector(SimpleNamespace(polled={"news": False})))
     backup = BackupHealth(False, LastBackup(time="2026-11-28T00:00:00Z"))
     registry.register(BackupCollector(lambda: {Key("ScheduledBackup", "news", "nightly"): backup}))

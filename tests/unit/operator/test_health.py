@@ -1,9 +1,14 @@
+import asyncio
+
 import aiohttp
 import pytest
 from prometheus_client import CollectorRegistry, Counter
+from structlog.testing import capture_logs
 
 from forebay.runtime import AddressError, parse_address
-from forebay_operator.health import MAX_SILENCE_SECONDS, HealthServer, Heartbeat
+from forebay_operator import health
+from forebay_operator.health import MAX_SILENCE_SECONDS, HealthServer, Heartbeat, warn_until_answered
+from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock
 from support.common.ports import free_port
 
@@ -42,6 +47,13 @@ async def test_healthz_fails_only_while_the_api_server_has_been_silent_too_long(
     assert (await get("/healthz"))[0] == 200
 
 
+async def test_readyz_fails_only_until_the_first_answer_of_the_api_server(get, heartbeat, clock):
+    assert (await get("/readyz"))[0] == 503
+    heartbeat.beat()
+    clock.advance(2 * MAX_SILENCE_SECONDS)
+    assert (await get("/readyz"))[0] == 200
+
+
 async def test_health_server_serves_prometheus_metrics(get):
     status, text = await get("/metrics")
     assert status == 200
@@ -58,3 +70,15 @@ async def test_health_server_reports_a_port_that_is_already_in_use(get, heartbea
     finally:
         await first.stop()
         await second.stop()
+
+
+async def test_silence_is_logged_with_the_address_until_the_first_answer(monkeypatch):
+    monkeypatch.setattr(health, "WARNING_SECONDS", 0.001)
+    heartbeat = Heartbeat(FakeClock())
+    with capture_logs() as logs:
+        warning = asyncio.create_task(warn_until_answered(heartbeat, "https://192.0.2.1:443"))
+        await eventually(lambda: len(logs) > 1)
+        heartbeat.beat()
+        await warning
+    assert logs[0]["address"] == "https://192.0.2.1:443"
+    assert "networkPolicy.apiServerPorts" in logs[0]["remedy"]

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:adabb11015ca448bf227bd8237c0fd5585117978e2e32da3a006f00242a310b2
+    forebay.dev/checksum: sha256:b7e9b3550461bed7745211ab7faffd496561d75693396ba5d1032546feab75f5
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -68,7 +68,8 @@ spec:
       jsonPath: .status.version
     schema:
       openAPIV3Schema:
-        description: A BitTorrent tracker that answers announces and forwards them to upstream trackers.
+        description: A BitTorrent tracker that answers announces and forwards them to upstream trackers. This schema is from
+          Forebay 0.10.0.
         type: object
         required:
         - spec
@@ -2100,12 +2101,12 @@ spec:
                 maxItems: 1000
                 x-kubernetes-list-type: atomic
               peers:
-                description: Number of peers across all torrents.
+                description: Number of peers across all torrents. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               torrents:
-                description: Number of torrents with at least one peer.
+                description: Number of torrents with at least one peer. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
@@ -2117,7 +2118,7 @@ spec:
                 - rule: self.matches("^[0-9]+/[0-9]+$")
                   message: expected enabled/total, e.g. 2/3
               queued:
-                description: Number of jobs waiting for a worker.
+                description: Number of jobs waiting for a worker. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:a9bc6cb5a73b759e9d18959deadd88bffbe7ed247fe112cd0b541e50c891a69a
+    forebay.dev/checksum: sha256:27bd75ac3837b0d201066c9887968e50258fe01a001147ed9fdaec41aca1abfb
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -72,6 +72,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A Spark job that compacts a Spill's backlogs, processes an Outfeed's data, or archives a Store's queues.
+          This schema is from Forebay 0.10.0.
         type: object
         required:
         - spec

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:df36e6ca4c4edc3f849bd06e1e5dbbe74cbf7c9bf658b5559b44871325d12342
+    forebay.dev/checksum: sha256:e09ffecb24d8a43fe0dd2af2ff67bf8d60d2389d42b63674f9d2864858d91219
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -58,7 +58,8 @@ spec:
       jsonPath: .status.version
     schema:
       openAPIV3Schema:
-        description: Publish/subscribe nodes that exchange samples with peers over lossy networks.
+        description: Publish/subscribe nodes that exchange samples with peers over lossy networks. This schema is from Forebay
+          0.10.0.
         type: object
         required:
         - spec
@@ -2778,17 +2779,18 @@ spec:
                 maxItems: 1000
                 x-kubernetes-list-type: atomic
               peers:
-                description: Number of distinct peers of all pods, excluding this resource's own pods.
+                description: Number of distinct peers of all pods, excluding this resource's own pods. Rounded to two significant
+                  digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               resources:
-                description: Number of known conduit resources.
+                description: Number of known conduit resources. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               undelivered:
-                description: Number of samples dropped or timed out since the pods started.
+                description: Number of samples dropped or timed out since the pods started. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992

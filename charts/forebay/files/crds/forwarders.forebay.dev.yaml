@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:0e13b641a5a545b1bd3000f3b147bd63e5a9f0aa350db66b01f4ddb65486d9e9
+    forebay.dev/checksum: sha256:52761aef93ab8241aa901deda57f80def2b2f9509b0f3069334899aae954d16c
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -55,7 +55,7 @@ spec:
       jsonPath: .spec.announcerRef.name
     schema:
       openAPIV3Schema:
-        description: An upstream tracker that an Announcer forwards announces to.
+        description: An upstream tracker that an Announcer forwards announces to. This schema is from Forebay 0.10.0.
         type: object
         required:
         - spec
@@ -254,12 +254,13 @@ spec:
                 - Disabled
                 - Paused
               answers:
-                description: Number of responses since the Announcer started.
+                description: Number of responses since the Announcer started. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               meanMilliseconds:
-                description: Mean response time in milliseconds, weighted towards recent responses.
+                description: Mean response time in milliseconds, weighted towards recent responses. Rounded to two significant
+                  digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:caf99f09188594f3d46168d3d56f59cc01d551267aba6c1864655acdddb5ae1e
+    forebay.dev/checksum: sha256:6dec3e92d1427cb8f63b4e3931b2d743009f69bc19a15e9d2023838a7db8cf7e
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -53,7 +53,8 @@ spec:
       jsonPath: .status.version
     schema:
       openAPIV3Schema:
-        description: A service that accepts each Usenet article once and feeds it to NNTP peers.
+        description: A service that accepts each Usenet article once and feeds it to NNTP peers. This schema is from Forebay
+          0.10.0.
         type: object
         required:
         - spec
@@ -2774,7 +2775,7 @@ spec:
                 - rule: self.matches("^[0-9]+/[0-9]+$")
                   message: expected connected/total, e.g. 2/3
               backlog:
-                description: Number of articles queued for all peers.
+                description: Number of articles queued for all peers. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:825f2356add19fe7012ab1eab56877e6313f536159103b245f201e039b7e6b52
+    forebay.dev/checksum: sha256:c17a2c723ddc944cdfcc53d24f5ecf88c296790892468a17c2c068364f1f5d92
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -53,7 +53,7 @@ spec:
       jsonPath: .status.conditions[?(@.type=="Degraded")].status
     schema:
       openAPIV3Schema:
-        description: An NNTP peer that an Outfeed sends articles to.
+        description: An NNTP peer that an Outfeed sends articles to. This schema is from Forebay 0.10.0.
         type: object
         required:
         - spec
@@ -1065,7 +1065,7 @@ spec:
                 minimum: 0
                 maximum: 9007199254740992
               backlog:
-                description: Number of articles queued for the peer.
+                description: Number of articles queued for the peer. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:87d4a5a7cbc0ae913be78161152504c52bcab51703b1ea08f20c7aff0f3228e9
+    forebay.dev/checksum: sha256:2346be53058dd8a706edea055a035843c80502da4c0b22a50c845193d829c2f9
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -55,7 +55,7 @@ spec:
       jsonPath: .spec.routerRef.name
     schema:
       openAPIV3Schema:
-        description: An outgoing link from a Router to the routers of another domain.
+        description: An outgoing link from a Router to the routers of another domain. This schema is from Forebay 0.10.0.
         type: object
         required:
         - spec
@@ -262,7 +262,7 @@ spec:
                 - rule: self.matches("^[^\\x00]*$")
                   message: expected text
               waiting:
-                description: Number of bytes queued for the link.
+                description: Number of bytes queued for the link. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992

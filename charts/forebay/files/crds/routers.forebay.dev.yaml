@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:ec1ad3b846543c0ebdcf104b24aaca10103752e9576a20da6948d9a576860b17
+    forebay.dev/checksum: sha256:8135ec2d5298dacca5f5893942ed52d570c6032f6b3bd89a5858ad8915f13e1c
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -63,7 +63,8 @@ spec:
       jsonPath: .status.version
     schema:
       openAPIV3Schema:
-        description: The routers of one domain, which deliver messages between named threads.
+        description: The routers of one domain, which deliver messages between named threads. This schema is from Forebay
+          0.10.0.
         type: object
         required:
         - spec
@@ -1967,12 +1968,12 @@ spec:
                 maxItems: 1000
                 x-kubernetes-list-type: atomic
               threads:
-                description: Number of threads in the domain.
+                description: Number of threads in the domain. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               processes:
-                description: Number of processes attached to all pods.
+                description: Number of processes attached to all pods. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
@@ -1984,7 +1985,7 @@ spec:
                 - rule: self.matches("^[0-9]+/[0-9]+$")
                   message: expected up/total, e.g. 2/3
               alarms:
-                description: Number of active alarms.
+                description: Number of active alarms. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:a6c5e9e98dce32b8886eda7ec1e9dcc87f247dea57ea0027a25ebdfe93c3dad3
+    forebay.dev/checksum: sha256:f26ba434c255b7724cbb28d9f69c67623a408f49e2524b69b72ca9005d1d75ac
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -55,7 +55,8 @@ spec:
       jsonPath: .spec.targetRef.name
     schema:
       openAPIV3Schema:
-        description: A schedule on which a Store or an Outfeed is backed up to object storage.
+        description: A schedule on which a Store or an Outfeed is backed up to object storage. This schema is from Forebay
+          0.10.0.
         type: object
         required:
         - spec

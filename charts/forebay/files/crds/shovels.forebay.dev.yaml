@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:98739bfaf1d5b10288321a47fa3750ab1c4eac42e7426bc447ec12ddef5b3875
+    forebay.dev/checksum: sha256:744e42df8abef9635a845e38a09680b7fd94d9831d752509a7bb8c239e0788b7
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -63,7 +63,8 @@ spec:
       jsonPath: .status.version
     schema:
       openAPIV3Schema:
-        description: A service that moves messages from one service to another, at least once and in order.
+        description: A service that moves messages from one service to another, at least once and in order. This schema is
+          from Forebay 0.10.0.
         type: object
         required:
         - spec
@@ -2058,22 +2059,22 @@ spec:
                 - Retrying
                 - Paused
               backlog:
-                description: Number of messages waiting in the source.
+                description: Number of messages waiting in the source. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               lagSeconds:
-                description: Time for which the oldest of them has waited, in seconds.
+                description: Time for which the oldest of them has waited, in seconds. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               delivered:
-                description: Number of messages delivered since the pod started.
+                description: Number of messages delivered since the pod started. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               deadLettered:
-                description: Number of messages dead-lettered since the pod started.
+                description: Number of messages dead-lettered since the pod started. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:34a2bcc14a4446d21112e38b624c7086a35dfe68919c9e63b98f6584e6f50bb5
+    forebay.dev/checksum: sha256:1b488a290472c142ef1f5bbaadd69447eaa9b0f6bf48c56b3b46bf4c701b1d21
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -54,6 +54,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A Redis or Valkey server. Services move the backlogs that do not fit in their memory to its streams.
+          This schema is from Forebay 0.10.0.
         type: object
         required:
         - spec
@@ -2758,7 +2759,7 @@ spec:
                 minimum: 0
                 maximum: 9007199254740992
               backlog:
-                description: Number of articles queued in the Spill, across all services.
+                description: Number of articles queued in the Spill, across all services. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
@@ -2794,7 +2795,7 @@ spec:
                       type: string
                       maxLength: 255
                     memoryBytes:
-                      description: Estimate of the memory that it takes in Redis, rounded.
+                      description: Estimate of the memory that it takes in Redis. Rounded to two significant digits.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:e3cdca26a11c47b782c37e4e606551c708adc7b7246046db9f84b7047035af56
+    forebay.dev/checksum: sha256:32a2e4ee237a10e9f482feeac1e32c011443e2e837c114c756da2fee08a277b5
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -46,7 +46,7 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: An exchange of a Store, which routes published messages to queues.
+        description: An exchange of a Store, which routes published messages to queues. This schema is from Forebay 0.10.0.
         type: object
         required:
         - spec

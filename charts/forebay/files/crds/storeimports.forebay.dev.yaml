@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:c09886e3789b0b92f788cd5837a455733cb6583a925595ee9298aae4d407982b
+    forebay.dev/checksum: sha256:0b6e2b99f5f42629d04873d375c2d48865bdf9be4ebf4f8f466c68c23a708d79
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -42,7 +42,8 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: Queues, exchanges and bindings that a Store declares once. Clients can then change or delete them.
+        description: Queues, exchanges and bindings that a Store declares once. Clients can then change or delete them. This
+          schema is from Forebay 0.10.0.
         type: object
         required:
         - spec

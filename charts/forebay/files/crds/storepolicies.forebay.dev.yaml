@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:27de5ee88c9173b247ab56919ca58b7db8423d380c1350b3b794236c4f9cd493
+    forebay.dev/checksum: sha256:dadf45e89365519efff06cbb6e647e4d29c88e3554dd39cf487c6ad7fb0efbf5
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -51,7 +51,8 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: Settings for the present and future queues and exchanges of a Store whose names match a pattern.
+        description: Settings for the present and future queues and exchanges of a Store whose names match a pattern. This
+          schema is from Forebay 0.10.0.
         type: object
         required:
         - spec
@@ -475,7 +476,7 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               queues:
-                description: Number of queues to which the policy applies, rounded.
+                description: Number of queues to which the policy applies. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:09b91da24e89cb76a2167de0ae5a06634b186efbe879a00fd7a75674c32787b6
+    forebay.dev/checksum: sha256:1d9754fe3d8b83b2039a5f8fa28b8d7c7a524d6dd7964f84e61d701e9186ffe3
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -59,6 +59,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: A queue of a Store, with the routing keys that it receives, its limits and its handling of failed messages.
+          This schema is from Forebay 0.10.0.
         type: object
         required:
         - spec
@@ -492,17 +493,18 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
               messages:
-                description: Number of messages in all states, including delayed ones and waiting dead letters.
+                description: Number of messages, including delayed ones and waiting dead letters. Rounded to two significant
+                  digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               ready:
-                description: Number of messages ready for delivery.
+                description: Number of messages ready for delivery. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
               unacknowledged:
-                description: Number of messages delivered but not yet acknowledged.
+                description: Number of messages delivered but not yet acknowledged. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992

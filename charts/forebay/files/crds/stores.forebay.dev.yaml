@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:ee22f305fd045df18381074cbdc79549f1a7cc59ebe094114911a15ae41cfaeb
+    forebay.dev/checksum: sha256:1dabe88db83df12cb10c7a967618067b68c538b1c4b67358c58100f9b4e3f9d0
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -67,7 +67,8 @@ spec:
       jsonPath: .status.inSync
     schema:
       openAPIV3Schema:
-        description: A message broker whose queues keep messages until they are acknowledged.
+        description: A message broker whose queues keep messages until they are acknowledged. This schema is from Forebay
+          0.10.0.
         type: object
         required:
         - spec
@@ -2758,7 +2759,7 @@ spec:
                 - rule: self.matches("^[0-9]+/[0-9]+$")
                   message: expected running/total, e.g. 2/3
               messages:
-                description: Number of messages in all queues and states.
+                description: Number of messages in all queues and states. Rounded to two significant digits.
                 type: integer
                 minimum: 0
                 maximum: 9007199254740992
@@ -2781,7 +2782,7 @@ spec:
                       type: string
                       maxLength: 32
                     used:
-                      description: Amount in use, rounded.
+                      description: Amount in use. Rounded to two significant digits.
                       type: integer
                       minimum: 0
                       maximum: 9007199254740992

@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:5a1b45fd64fa6745527a70e551f815f83b49454099f69a452d04e84b095aa795
+    forebay.dev/checksum: sha256:ab8b189c06b6ae8799d9387ce3a08024116ac9e92569abfbd1b048ba4403be5f
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -42,7 +42,8 @@ spec:
       jsonPath: .metadata.creationTimestamp
     schema:
       openAPIV3Schema:
-        description: An account for the gRPC, AMQP and MQTT clients of a Store, with its permissions.
+        description: An account for the gRPC, AMQP and MQTT clients of a Store, with its permissions. This schema is from
+          Forebay 0.10.0.
         type: object
         required:
         - spec

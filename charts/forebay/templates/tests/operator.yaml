@@ -1,6 +1,6 @@
 {{- define "forebay.test.operator" -}}
 import urllib.request
-url = "http://{{ include "forebay.fullname" . }}-metrics.{{ .Release.Namespace }}.svc:8080/healthz"
+url = "http://{{ include "forebay.fullname" . }}-metrics.{{ .Release.Namespace }}.svc:8080/readyz"
 direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 print(url, direct.open(url, timeout=30).status)
 {{- end -}}

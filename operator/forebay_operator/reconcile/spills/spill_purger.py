@@ -5,6 +5,7 @@ from datetime import datetime
 
 import structlog
 
+from forebay.api.annotations import PURGE
 from forebay.api.v1alpha1 import Spill
 from forebay_operator.body import Body
 from forebay_operator.compactions.run import format_time
@@ -17,8 +18,6 @@ from forebay_operator.resources import SpillNames, purge_job
 from forebay_operator.resources.labels import UID
 
 DETACHED_AT = "detachedAt"
-PURGE_ANNOTATION = "forebay.dev/purge"
-"""On a Spill: the UIDs of deleted services to purge now, separated by commas."""
 POD_POLL_SECONDS = 5.0
 
 log = structlog.stdlib.get_logger(__name__)
@@ -67,7 +66,7 @@ class SpillPurger:
 
 def is_due(spill: Spill, service: Body, now: datetime) -> bool:
     """Return whether the retention of a deleted service's keys has ended, or the user has asked to purge them."""
-    requested = spill.metadata.annotations.get(PURGE_ANNOTATION, "").replace(",", " ").split()
+    requested = spill.metadata.annotations.get(PURGE, "").replace(",", " ").split()
     detached_for = now - datetime.fromisoformat(service[DETACHED_AT])
     return service["uid"] in requested or detached_for >= spill.spec.detached_retention
 

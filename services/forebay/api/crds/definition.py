@@ -2,6 +2,8 @@
 
 from typing import Any, NamedTuple
 
+from forebay import __version__
+from forebay.api.crd_release import release_sentence
 from forebay.api.crds import cel
 from forebay.api.crds.fields import field_type_at
 from forebay.api.crds.structural import Schema, object_schema, validations_schema
@@ -295,7 +297,7 @@ def _version(kind: type[Resource]) -> dict[str, Any]:
 def _schema(kind: type[Resource], status: type[Status]) -> Schema:
     spec: type[Model] = field_type_at(kind, "spec").type
     return {
-        "description": kind.__doc__,
+        "description": f"{kind.__doc__} {release_sentence(__version__)}",
         "type": "object",
         "required": ["spec"],
         "properties": {

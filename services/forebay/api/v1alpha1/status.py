@@ -88,7 +88,7 @@ class LargeBacklog(Model):
     name: Annotated[str, PlainText(MAX_BACKLOG_NAME)]
     """Type and name of the receiver that the backlog waits for, e.g. `peer east`."""
     memory_bytes: Count
-    """Estimate of the memory that it takes in Redis, rounded."""
+    """Estimate of the memory that it takes in Redis. Rounded to two significant digits."""
 
 
 class SpillStatus(Status):
@@ -101,7 +101,7 @@ class SpillStatus(Status):
     service_count: Count | None = None
     """Number of entries in `services`."""
     backlog: Count | None = None
-    """Number of articles queued in the Spill, across all services."""
+    """Number of articles queued in the Spill, across all services. Rounded to two significant digits."""
     fill: Annotated[int, Integer(0, 100, "%")] | None = None
     """Used part of the server's memory, in percent. Absent without `maxmemory`, or if no service is connected."""
     largest_backlogs: Items[LargeBacklog] = ()
@@ -114,7 +114,7 @@ class OutfeedStatus(ServiceStatus):
     peers: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "connected/total, e.g. 2/3", max_length=32)] | None = None
     """Connected peers and total peers, e.g. 2/3."""
     backlog: Count | None = None
-    """Number of articles queued for all peers."""
+    """Number of articles queued for all peers. Rounded to two significant digits."""
 
 
 class PeerfeedStatus(Status):
@@ -123,7 +123,7 @@ class PeerfeedStatus(Status):
     connections: Count | None = None
     """Number of open connections."""
     backlog: Count | None = None
-    """Number of articles queued for the peer."""
+    """Number of articles queued for the peer. Rounded to two significant digits."""
 
 
 MAX_LISTED_LIMITS = 100
@@ -140,7 +140,7 @@ class LimitUsage(Model):
     resource: Annotated[str, PlainText(32)]
     """What is counted, e.g. `connections`."""
     used: Count
-    """Amount in use, rounded."""
+    """Amount in use. Rounded to two significant digits."""
     limit: Count
     """The limit."""
 
@@ -162,7 +162,7 @@ class StoreStatus(ServiceStatus):
     queues: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "running/total, e.g. 2/3", max_length=32)] | None = None
     """Running queues and total queues, e.g. 2/3."""
     messages: Count | None = None
-    """Number of messages in all queues and states."""
+    """Number of messages in all queues and states. Rounded to two significant digits."""
     limits: Annotated[Items[LimitUsage], Field(max_length=MAX_LISTED_LIMITS)] = ()
     """Use of the first 100 limits of virtual hosts and users."""
     primary: Name | None = None
@@ -190,11 +190,11 @@ class StoreQueueStatus(Status):
     """Observed state of a StoreQueue."""
 
     messages: Count | None = None
-    """Number of messages in all states, including delayed ones and waiting dead letters."""
+    """Number of messages, including delayed ones and waiting dead letters. Rounded to two significant digits."""
     ready: Count | None = None
-    """Number of messages ready for delivery."""
+    """Number of messages ready for delivery. Rounded to two significant digits."""
     unacknowledged: Count | None = None
-    """Number of messages delivered but not yet acknowledged."""
+    """Number of messages delivered but not yet acknowledged. Rounded to two significant digits."""
     consumers: Count | None = None
     """Number of consumers."""
     settings: Annotated[Items[EffectiveSetting], Field(max_length=32)] = ()
@@ -213,7 +213,7 @@ class StorePolicyStatus(Status):
     """Observed state of a StorePolicy."""
 
     queues: Count | None = None
-    """Number of queues to which the policy applies, rounded."""
+    """Number of queues to which the policy applies. Rounded to two significant digits."""
 
 
 class StoreImportStatus(Status):
@@ -224,13 +224,13 @@ class AnnouncerStatus(ServiceStatus):
     """Observed state of an Announcer."""
 
     peers: Count | None = None
-    """Number of peers across all torrents."""
+    """Number of peers across all torrents. Rounded to two significant digits."""
     torrents: Count | None = None
-    """Number of torrents with at least one peer."""
+    """Number of torrents with at least one peer. Rounded to two significant digits."""
     forwarders: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "enabled/total, e.g. 2/3", max_length=32)] | None = None
     """Enabled Forwarders and total Forwarders, e.g. 2/3."""
     queued: Count | None = None
-    """Number of jobs waiting for a worker."""
+    """Number of jobs waiting for a worker. Rounded to two significant digits."""
     fill: Annotated[int, Integer(0, 100, "%")] | None = None
     """Utilization of the job queue, in percent."""
 
@@ -245,22 +245,22 @@ class ForwarderStatus(Status):
     or its spec changes, and `Paused` when `spec.pause` is cleared.
     """
     answers: Count | None = None
-    """Number of responses since the Announcer started."""
+    """Number of responses since the Announcer started. Rounded to two significant digits."""
     mean_milliseconds: Count | None = None
-    """Mean response time in milliseconds, weighted towards recent responses."""
+    """Mean response time in milliseconds, weighted towards recent responses. Rounded to two significant digits."""
 
 
 class RouterStatus(ServiceStatus):
     """Observed state of a Router."""
 
     threads: Count | None = None
-    """Number of threads in the domain."""
+    """Number of threads in the domain. Rounded to two significant digits."""
     processes: Count | None = None
-    """Number of processes attached to all pods."""
+    """Number of processes attached to all pods. Rounded to two significant digits."""
     links: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "up/total, e.g. 2/3", max_length=32)] | None = None
     """Connected RouterLinks and total RouterLinks, e.g. 2/3."""
     alarms: Count | None = None
-    """Number of active alarms."""
+    """Number of active alarms. Rounded to two significant digits."""
 
 
 class RouterLinkStatus(Status):
@@ -271,18 +271,18 @@ class RouterLinkStatus(Status):
     router: Annotated[str, Text(r"^[^\x00]*$", "text", max_length=300)] | None = None
     """Name of the remote router."""
     waiting: Count | None = None
-    """Number of bytes queued for the link."""
+    """Number of bytes queued for the link. Rounded to two significant digits."""
 
 
 class ConduitNodeStatus(ServiceStatus):
     """Observed state of a ConduitNode."""
 
     peers: Count | None = None
-    """Number of distinct peers of all pods, excluding this resource's own pods."""
+    """Number of distinct peers of all pods, excluding this resource's own pods. Rounded to two significant digits."""
     resources: Count | None = None
-    """Number of known conduit resources."""
+    """Number of known conduit resources. Rounded to two significant digits."""
     undelivered: Count | None = None
-    """Number of samples dropped or timed out since the pods started."""
+    """Number of samples dropped or timed out since the pods started. Rounded to two significant digits."""
     readers: Annotated[Items[BacklogReader], Field(max_length=MAX_LISTED_READERS)] = ()
     """The first 2,000 durable subscriptions of Shovels."""
 
@@ -293,13 +293,13 @@ class ShovelStatus(ServiceStatus):
     state: Literal["Starting", "Running", "Retrying", "Paused"] | None = None
     """State of the shovel. It is `Retrying` while an endpoint has a problem."""
     backlog: Count | None = None
-    """Number of messages waiting in the source."""
+    """Number of messages waiting in the source. Rounded to two significant digits."""
     lag_seconds: Count | None = None
-    """Time for which the oldest of them has waited, in seconds."""
+    """Time for which the oldest of them has waited, in seconds. Rounded to two significant digits."""
     delivered: Count | None = None
-    """Number of messages delivered since the pod started."""
+    """Number of messages delivered since the pod started. Rounded to two significant digits."""
     dead_lettered: Count | None = None
-    """Number of messages dead-lettered since the pod started."""
+    """Number of messages dead-lettered since the pod started. Rounded to two significant digits."""
 
 
 class RunStatus(Model):

@@ -7,7 +7,7 @@ from typer.models import CommandInfo
 
 from forebay.cli.backup import commands as backup
 from forebay.cli.help_panels import in_panels
-from forebay.cli.kubectl import commands
+from forebay.cli.kubectl import commands, maintenance_commands
 from forebay.cli.kubectl.mounting import client_commands, mount_command, mount_group
 from forebay.cli.main import Application
 from forebay.cli.migrate import commands as migrate
@@ -16,9 +16,10 @@ from forebay.cli.top.command import top
 
 HELP = """Inspect and administer Forebay on a Kubernetes cluster.
 
-Start with `kubectl forebay status`. It, `clients`, `access` and `purges` query only the API server, and `restore`
-runs a temporary pod. The other commands call a service through a port-forward, with a certificate from the operator.
-They are those of `forebay`, with the name of the service first: `kubectl forebay store queues main`.
+Start with `kubectl forebay status`. It, `clients`, `access`, `purges` and the commands that maintain resources need
+only the API server, and `restore` runs a temporary pod. The other commands call a service through a port-forward, with
+a certificate from the operator. They are those of `forebay`, with the name of the service first:
+`kubectl forebay store queues main`.
 """
 NAME = "kubectl forebay"
 PANELS = {
@@ -26,6 +27,7 @@ PANELS = {
     "Work with messages": ("store", "shovel", "migrate"),
     "Manage access": ("clients", "access"),
     "Manage data": ("backup", "upload-backup", "restore", "detached", "losses", "purges"),
+    "Maintain resources": ("pause", "stop", "resume", "suspend", "unsuspend", "backup-now", "purge-now"),
     "Use the other services": ("outfeed", "announcer", "router", "conduit"),
 }
 ALIASES = {
@@ -73,6 +75,13 @@ app.command(epilog="Example: `kubectl forebay restore main.tar -n recovered`")(c
 app.command(epilog="Example: `kubectl forebay clients hub --save inn ./inn-certificate`")(commands.clients)
 app.command(epilog="Example: `kubectl forebay access hub --check inn Offer`")(commands.access)
 app.command(epilog="Example: `kubectl forebay purges --all-namespaces`")(commands.purges)
+app.command(epilog="Example: `kubectl forebay pause store/main`")(maintenance_commands.pause)
+app.command(epilog="Example: `kubectl forebay stop conduitnode/press`")(maintenance_commands.stop)
+app.command(epilog="Example: `kubectl forebay resume store/main`")(maintenance_commands.resume)
+app.command(epilog="Example: `kubectl forebay suspend compaction/merge`")(maintenance_commands.suspend)
+app.command(epilog="Example: `kubectl forebay unsuspend compaction/merge`")(maintenance_commands.unsuspend)
+app.command("backup-now", epilog="Example: `kubectl forebay backup-now main`")(maintenance_commands.backup_now)
+app.command("purge-now", epilog="Example: `kubectl forebay purge-now UID`")(maintenance_commands.purge_now)
 groups = {name: mount_group(app, name, group.commands, group) for name, group in SERVICE_GROUPS.items()}
 mount_group(app, "migrate", migrate.group, ServiceGroup(migrate.group, ("Store",), "main"))
 # This replaces the mounted command, because the pod to promote must never be a default.

@@ -121,7 +121,7 @@ def resource_step(resource: Resource, condition: Condition) -> str:
     """Return the command that diagnoses or fixes an unhealthy condition."""
     kind, target = resource.kind.lower(), f"{resource.name} -n {resource.namespace}"
     if condition.type == "Paused":
-        return f"kubectl annotate {kind} {target} forebay.dev/paused-"
+        return f"kubectl forebay resume {kind}/{target}"
     if condition.reason in ("NotSeen", "ChangePending"):
         return f"kubectl get pods --all-namespaces --selector={OPERATOR}"
     if condition.type != "Ready" and resource.kind == "Peerfeed":

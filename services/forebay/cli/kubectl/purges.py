@@ -34,15 +34,20 @@ class SpillUser(NamedTuple):
 
 def show_purges(kubectl: Kubectl, output: Output) -> None:
     """Print the services of all Spills. Raises `KubectlError`."""
-    resources = [Resource(body) for body in kubectl.items(",".join(map(PLURALS.__getitem__, LISTED_KINDS)))]
-    jobs = [Object(body) for body in kubectl.items("jobs.batch", f"--selector={PURGES}")]
-    found = [*users(resources, jobs)]
+    found = list_users(kubectl)
     if output is Output.JSON:
         print_json([user._asdict() for user in found])
         return
     columns = ("namespace", "spill", "service", "uid", "state", "next")
     rows = [(each.namespace, each.spill, f"{each.kind}/{each.name}", *each[4:]) for each in found]
     print_table("" if rows else "No service has keys on a Spill.", columns if rows else (), rows)
+
+
+def list_users(kubectl: Kubectl) -> list[SpillUser]:
+    """Return the services of all Spills. Raises `KubectlError`."""
+    resources = [Resource(body) for body in kubectl.items(",".join(map(PLURALS.__getitem__, LISTED_KINDS)))]
+    jobs = [Object(body) for body in kubectl.items("jobs.batch", f"--selector={PURGES}")]
+    return [*users(resources, jobs)]
 
 
 def users(resources: Sequence[Resource], jobs: Sequence[Object]) -> Iterator[SpillUser]:
@@ -64,7 +69,7 @@ def purge_state(spill: Resource, uid: str, jobs: Sequence[Object], detached_at: 
     if detached_at:
         given = spill.spec.get("detachedRetention")
         retention = parse_duration(given) if given else SpillSpec.model_fields["detached_retention"].default
-        purge_now = f"kubectl annotate --overwrite spill {spill.name} forebay.dev/purge={uid} -n {spill.namespace}"
+        purge_now = f"kubectl forebay purge-now {uid} -n {spill.namespace}"
         return f"gone, retained until {parse_time(detached_at) + retention:%Y-%m-%dT%H:%M:%SZ}", purge_now
     return "gone, no purge yet", f"kubectl describe spill {spill.name} -n {spill.namespace}"
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds rabbitmqadmin 2 and Telegraf's RabbitMQ input into the cache, from their makers' sources. Needs no root.
+# Builds rabbitmqadmin 2, Telegraf's RabbitMQ input and Flux's applier into the cache, from their makers' sources. Needs no root.
 # Neither Debian nor conda-forge has them. The first run takes several minutes, so nothing is optimized.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -16,4 +16,7 @@ if [ ! -x "$prefix/bin/rabbitmqadmin" ]; then
 fi
 if [ ! -x "$prefix/bin/telegraf-input" ]; then
   CGO_ENABLED=0 go build -C "$here/../telegraf" -buildvcs=false -gcflags='all=-N -l' -o "$prefix/bin/telegraf-input" .
+fi
+if [ ! -x "$prefix/bin/flux-apply" ]; then
+  CGO_ENABLED=0 go build -C "$here/../flux" -buildvcs=false -gcflags='all=-N -l' -o "$prefix/bin/flux-apply" .
 fi

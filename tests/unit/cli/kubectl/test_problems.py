@@ -92,8 +92,8 @@ def test_invalid_resource_suggests_kubectl_describe():
     ]
 
 
-def test_paused_resource_suggests_removing_the_annotation():
-    step = "kubectl annotate outfeed hub -n news forebay.dev/paused-"
+def test_paused_resource_suggests_resuming_it():
+    step = "kubectl forebay resume outfeed/hub -n news"
     assert problems_of(outfeed("hub", READY, condition("Paused"))) == [("Outfeed/hub", "Paused", step)]
 
 

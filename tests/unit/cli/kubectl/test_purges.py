@@ -63,4 +63,4 @@ def test_retained_keys_are_shown_with_their_deadline(spec, day):
     services = [DELETED_SERVICE | {"detachedAt": "2026-01-01T12:00:00Z"}]
     [user] = users([resource("Spill", "main", condition("Ready"), spec=spec, services=services)], [])
     assert user.state == f"gone, retained until 2026-01-{day}T12:00:00Z"
-    assert user.next_step == "kubectl annotate --overwrite spill main forebay.dev/purge=uid-of-old -n news"
+    assert user.next_step == "kubectl forebay purge-now uid-of-old -n news"

@@ -4,9 +4,10 @@ import json
 
 import pytest
 
+from forebay.api.annotations import BACKUP_NOW
 from forebay.api.v1alpha1.scheduledbackup import ScheduledBackupStatus
 from forebay.runtime import Degradation
-from forebay_operator.compactions.backups import KEPT_JOBS, REQUEST
+from forebay_operator.compactions.backups import KEPT_JOBS
 from forebay_operator.compactions.report import read_report
 from forebay_operator.conditions import diagnose_pod
 from forebay_operator.conditions.store import store_status
@@ -103,7 +104,7 @@ async def test_failures_make_a_backup_overdue_until_a_requested_one_succeeds(env
     await env.finish("Error: create the bucket")
     assert env.state == ("RunFailed", False)
     assert env.condition(SCHEDULED_BACKUP, KEY.name, "Stalled") == ("True", "RunFailed")
-    assert REQUEST in env.status["conditions"][0]["message"]
+    assert BACKUP_NOW in env.status["conditions"][0]["message"]
     assert "create the bucket" in env.status["conditions"][0]["message"]
     for _ in range(12):
         await env.wait(24)
@@ -111,7 +112,7 @@ async def test_failures_make_a_backup_overdue_until_a_requested_one_succeeds(env
     env.restart()
     await env.wait(1)
     assert (env.state, env.status["lastBackup"]["name"], len(env.jobs)) == (("RunFailed", True), BACKUP, KEPT_JOBS)
-    env.annotate(SCHEDULED_BACKUP, KEY.name, **{REQUEST: "1"})
+    env.annotate(SCHEDULED_BACKUP, KEY.name, **{BACKUP_NOW: "1"})
     await env.settle()
     await env.finish()
     assert env.state == ("Scheduled", False)

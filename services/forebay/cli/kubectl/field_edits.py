@@ -1,0 +1,90 @@
+"""Changes one field of a resource in a way that a GitOps tool does not revert.
+
+Flux removes the fields of every manager whose name begins with `kubectl`. It leaves those of other managers, as Argo CD
+does, unless the manifest states them too.
+"""
+
+import json
+from collections.abc import Iterable, Sequence
+from typing import Any, NamedTuple
+
+from forebay.api.conditions import LAST_APPLIED
+from forebay.cli.errors import CliError
+from forebay.cli.kubectl.cluster import PLURALS
+from forebay.cli.kubectl.kubectl import REQUEST_TIMEOUT, Body, Kubectl
+from forebay.cli.kubectl.objects import Resource
+
+
+class Field(NamedTuple):
+    """A field, and the name of its manager. Each field has a manager of its own."""
+
+    path: tuple[str, ...]
+    manager: str
+
+    @property
+    def owned_path(self) -> list[str]:
+        """The path as the managed fields spell it."""
+        return [f"f:{name}" for name in self.path]
+
+    def value_in(self, resource: Resource) -> Any:
+        """Return the field's value, or None."""
+        return _dig(resource.body, self.path)
+
+
+def set_field(kubectl: Kubectl, resource: Resource, field: Field, value: str | bool) -> None:
+    """Set a field of a resource that was read with its managed fields. Raises `CliError`."""
+    if field.value_in(resource) != value:
+        _check_unstated(resource, field)
+        _patch(kubectl, resource, field, "merge", _nested(field.path, value))
+    elif (owners := _owners(resource, field)) and all(each["manager"] != field.manager for each in owners):
+        # A patch that changes no value would leave the field to its present manager alone.
+        owner = {"manager": field.manager, "operation": "Update", "apiVersion": resource.body["apiVersion"]}
+        owner |= {"fieldsType": "FieldsV1", "fieldsV1": _nested(field.owned_path, {})}
+        _patch(kubectl, resource, field, "json", [{"op": "add", "path": "/metadata/managedFields/-", "value": owner}])
+
+
+def clear_field(kubectl: Kubectl, resource: Resource, field: Field) -> None:
+    """Remove a field, whoever has set it. Raises `CliError`."""
+    if not field.value_in(resource):
+        return
+    _check_unstated(resource, field)
+    _patch(kubectl, resource, field, "merge", _nested(field.path, None))
+
+
+def _patch(kubectl: Kubectl, resource: Resource, field: Field, patch_type: str, patch: object) -> None:
+    # `kubectl apply --server-side` would take over the fields of a client-side apply, and then delete them.
+    options = f"--type={patch_type}", f"--field-manager={field.manager}", f"--patch={json.dumps(patch)}"
+    kubectl.run("patch", PLURALS[resource.kind], resource.name, *options, REQUEST_TIMEOUT)
+
+
+def _owners(resource: Resource, field: Field) -> list[Body]:
+    entries = resource.metadata.get("managedFields", ())
+    return [each for each in entries if _dig(each.get("fieldsV1"), field.owned_path) is not None]
+
+
+def _check_unstated(resource: Resource, field: Field) -> None:
+    if _is_stated(resource, field):
+        raise CliError(
+            f"the manifest of {resource.title} sets {field.path[-1]}, and applying it again would undo this change",
+            "Change the manifest instead, or remove that field from it.",
+        )
+
+
+def _is_stated(resource: Resource, field: Field) -> bool:
+    if any(each["operation"] == "Apply" for each in _owners(resource, field)):
+        return True
+    try:
+        manifest = json.loads(_dig(resource.metadata, ("annotations", LAST_APPLIED)) or "{}")
+    except ValueError:
+        return False
+    return _dig(manifest, field.path) is not None
+
+
+def _dig(body: Any, path: Iterable[str]) -> Any:
+    for name in path:
+        body = body.get(name) if isinstance(body, dict) else None
+    return body
+
+
+def _nested(path: Sequence[str], value: object) -> Body:
+    return {path[0]: _nested(path[1:], value) if path[1:] else value}

@@ -1,0 +1,131 @@
+"""Pauses, stops and suspends resources, and asks the operator for backups and purges."""
+
+import time
+from contextlib import suppress
+from datetime import UTC, datetime
+
+from forebay.api import annotations
+from forebay.cli.errors import CliError, InputError
+from forebay.cli.kubectl.cluster import PLURALS, SERVICES, not_found, parse_kind
+from forebay.cli.kubectl.errors import KubectlError
+from forebay.cli.kubectl.field_edits import Field, clear_field, set_field
+from forebay.cli.kubectl.kubectl import REQUEST_TIMEOUT, Kubectl
+from forebay.cli.kubectl.objects import INSTANCE, MANAGED, NAME, Object, Resource
+from forebay.cli.kubectl.purges import IN_USE, list_users
+from forebay.cli.terminal import echo
+
+ANNOTATIONS = ("metadata", "annotations")
+PAUSE = Field((*ANNOTATIONS, annotations.PAUSED), "forebay-pause")
+BACKUP_NOW = Field((*ANNOTATIONS, annotations.BACKUP_NOW), "forebay-backup-now")
+PURGE = Field((*ANNOTATIONS, annotations.PURGE), "forebay-purge")
+SUSPENSIONS = {
+    kind: Field(("spec", name), "forebay-suspend")
+    for kind, name in (("Compaction", "suspend"), ("ScheduledBackup", "suspend"), ("RouterLink", "suspended"))
+}
+NOTICE_SECONDS = 30
+"""Time for the operator to notice a pause. One that is not running notices it before it changes anything."""
+STOP_SECONDS = 600
+POLL_SECONDS = 1.0
+
+
+def pause(kubectl: Kubectl, target: str) -> None:
+    """Pause the reconciliation of a resource. Like all functions here, it raises `CliError`."""
+    resource = _find(kubectl, target)
+    set_field(kubectl, resource, PAUSE, "true")
+    echo(f"Paused {resource.title}.")
+
+
+def resume(kubectl: Kubectl, target: str) -> None:
+    """End a pause. The operator then starts a service that was stopped."""
+    resource = _find(kubectl, target)
+    clear_field(kubectl, resource, PAUSE)
+    echo(f"Resumed {resource.title}." if PAUSE.value_in(resource) else f"{resource.title} is not paused.")
+    if resource.kind in SUSPENSIONS and SUSPENSIONS[resource.kind].value_in(resource):
+        echo(f"It is suspended. To end that, run `kubectl forebay unsuspend {target}`.", err=True)
+
+
+def stop(kubectl: Kubectl, target: str) -> None:
+    """Pause a service, and return when its pods have ended."""
+    service = _find(kubectl, target)
+    if service.kind not in SERVICES:
+        raise InputError(f"{target}: {service.kind} is not a service kind", f"Use one of {', '.join(SERVICES)}.")
+    set_field(kubectl, service, PAUSE, "true")
+    with suppress(KubectlError):
+        kubectl.run(
+            "wait", PLURALS[service.kind], service.name, "--for=condition=Paused", f"--timeout={NOTICE_SECONDS}s"
+        )
+    selector = f"--selector={MANAGED},{NAME}={service.kind.lower()},{INSTANCE}={service.name}"
+    deadline = time.monotonic() + STOP_SECONDS
+    while _scale_to_zero(kubectl, selector) or kubectl.items("pods", selector):
+        if time.monotonic() > deadline:
+            raise CliError(
+                f"{service.title} is paused, but still has pods after {STOP_SECONDS} s",
+                f"Check `kubectl get pods {selector} -n {service.namespace}`, and run this command again.",
+            )
+        time.sleep(POLL_SECONDS)
+    echo(f"Stopped {service.title}. To start it again, run `kubectl forebay resume {target} -n {service.namespace}`.")
+
+
+def _scale_to_zero(kubectl: Kubectl, selector: str) -> bool:
+    """Return whether that was necessary. A reconciliation that began before the pause can undo it."""
+    running = [each for each in map(Object, kubectl.items("statefulsets.apps", selector)) if each.spec["replicas"]]
+    for each in running:
+        kubectl.run("scale", "statefulsets.apps", each.name, "--replicas=0", REQUEST_TIMEOUT)
+    return bool(running)
+
+
+def suspend(kubectl: Kubectl, target: str) -> None:
+    """Suspend a Compaction, a ScheduledBackup or a RouterLink."""
+    resource = _find(kubectl, target)
+    set_field(kubectl, resource, _suspension_of(resource), True)
+    echo(f"Suspended {resource.title}.")
+
+
+def unsuspend(kubectl: Kubectl, target: str) -> None:
+    """End a suspension."""
+    resource = _find(kubectl, target)
+    clear_field(kubectl, resource, _suspension_of(resource))
+    echo(f"{resource.title} is not suspended any more.")
+
+
+def _suspension_of(resource: Resource) -> Field:
+    if resource.kind not in SUSPENSIONS:
+        raise InputError(f"{resource.title} cannot be suspended", f"Specify one of {', '.join(SUSPENSIONS)}.")
+    return SUSPENSIONS[resource.kind]
+
+
+def request_backup(kubectl: Kubectl, name: str) -> None:
+    """Ask a ScheduledBackup for an extra run."""
+    backup = _find(kubectl, name if "/" in name else f"scheduledbackup/{name}")
+    if backup.kind != "ScheduledBackup":
+        raise InputError(f"{backup.title} is not a ScheduledBackup", "To save a file, use `kubectl forebay backup`.")
+    if SUSPENSIONS[backup.kind].value_in(backup) or PAUSE.value_in(backup) == "true":
+        raise CliError(f"{backup.title} is suspended or paused, so no backup would start", "End that first.")
+    set_field(kubectl, backup, BACKUP_NOW, datetime.now(UTC).isoformat())
+    echo(f"Requested a backup. Follow it with `kubectl forebay status {backup.title.lower()} -n {backup.namespace}`.")
+
+
+def request_purge(kubectl: Kubectl, uid: str) -> None:
+    """Ask the Spills that have keys of a deleted service to purge them now."""
+    users = [each for each in list_users(kubectl) if each.uid == uid]
+    if not users:
+        raise InputError(f"no Spill has keys of the UID {uid}", "`kubectl forebay purges` lists the UIDs.")
+    if users[0].state == IN_USE:
+        raise InputError(f"{uid} is {users[0].kind}/{users[0].name}, which exists", "Delete that service first.")
+    for user in users:
+        spill = _find(kubectl, f"spill/{user.spill}")
+        listed = {each["uid"] for each in spill.status.get("services") or ()}
+        requested = {uid, *(PURGE.value_in(spill) or "").replace(",", " ").split()}
+        set_field(kubectl, spill, PURGE, ",".join(sorted(requested & listed)))
+        echo(f"Requested the purge of {user.kind}/{user.name} from {spill.title}.")
+
+
+def _find(kubectl: Kubectl, target: str) -> Resource:
+    word, _, name = target.rpartition("/")
+    if not word:
+        raise InputError(f"{target} has no kind", "Specify KIND/NAME, e.g. store/main.")
+    kind = parse_kind(word)
+    found = {each.name: each for each in map(Resource, kubectl.items(PLURALS[kind], "--show-managed-fields"))}
+    if name not in found:
+        raise not_found(kind, name, list(found))
+    return found[name]

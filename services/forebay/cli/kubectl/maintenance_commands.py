@@ -1,0 +1,72 @@
+"""The plugin's commands that edit a resource. Each imports its implementation lazily, to keep startup fast."""
+
+from typing import Annotated
+
+import typer
+
+from forebay.cli.kubectl.kubectl import Kubectl
+from forebay.cli.kubectl.options import cluster_options
+
+ResourceArgument = Annotated[str, typer.Argument(metavar="KIND/NAME", help="The kind and name of a resource.")]
+
+
+@cluster_options
+def pause(resource: ResourceArgument, *, kubectl: Kubectl) -> None:
+    """Make the operator leave a resource and its objects as they are, until `resume`. Its pods keep running."""
+    from forebay.cli.kubectl import maintenance
+
+    maintenance.pause(kubectl, resource)
+
+
+@cluster_options
+def stop(service: ResourceArgument, *, kubectl: Kubectl) -> None:
+    """Stop the pods of a service until `resume`, and wait until they have ended. Its data is kept."""
+    from forebay.cli.kubectl import maintenance
+
+    maintenance.stop(kubectl, service)
+
+
+@cluster_options
+def resume(resource: ResourceArgument, *, kubectl: Kubectl) -> None:
+    """Undo `pause` or `stop`."""
+    from forebay.cli.kubectl import maintenance
+
+    maintenance.resume(kubectl, resource)
+
+
+@cluster_options
+def suspend(resource: ResourceArgument, *, kubectl: Kubectl) -> None:
+    """Suspend a Compaction, a ScheduledBackup or a RouterLink, until `unsuspend`."""
+    from forebay.cli.kubectl import maintenance
+
+    maintenance.suspend(kubectl, resource)
+
+
+@cluster_options
+def unsuspend(resource: ResourceArgument, *, kubectl: Kubectl) -> None:
+    """Undo `suspend`."""
+    from forebay.cli.kubectl import maintenance
+
+    maintenance.unsuspend(kubectl, resource)
+
+
+@cluster_options
+def backup_now(
+    name: Annotated[str, typer.Argument(metavar="NAME", help="The name of a ScheduledBackup.")], *, kubectl: Kubectl
+) -> None:
+    """Start an extra run of a ScheduledBackup."""
+    from forebay.cli.kubectl import maintenance
+
+    maintenance.request_backup(kubectl, name)
+
+
+@cluster_options
+def purge_now(
+    uid: Annotated[str, typer.Argument(metavar="UID", help="The UID of a deleted service, as `purges` lists it.")],
+    *,
+    kubectl: Kubectl,
+) -> None:
+    """Delete the keys that a deleted service has left on a Spill, without waiting for their retention to end."""
+    from forebay.cli.kubectl import maintenance
+
+    maintenance.request_purge(kubectl, uid)
