@@ -26,6 +26,7 @@ jobs:
           - test-workloads AREA=router
           - test-workloads AREA=conduit
           - test-workloads AREA=system
+          - test-workloads AREA=redis
           - fuzz
           - conformance
           - test-delta-spark
