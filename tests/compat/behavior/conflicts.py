@@ -32,4 +32,9 @@ CONFLICTS = [
     Conflict("7d82d7c8", "idle-streams", ("*/Publish", "OutfeedService/Offer"), "an empty request"),
     Conflict("7d82d7c8", "raised-exceptions", ("Node with a missing *",), "wait_for_network=True"),
     Conflict("7d82d7c8", "raised-exceptions", ("Thread.reply *",), 'on_error="reject"'),
+    # The operator of these releases could not reach the API server of minikube or MicroK8s.
+    *(
+        Conflict(release, "defaults", ("chart.networkPolicy.apiServerPorts",), "networkPolicy.apiServerPorts")
+        for release in ("fe767f64", "7d82d7c8", "22df7d3c", "69ca4d82", "0aecfc50")
+    ),
 ]
