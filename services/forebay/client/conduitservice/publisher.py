@@ -39,7 +39,7 @@ from forebay.protocols.conduit.unmatched import UnmatchedWarning
 from forebay.runtime.ending import hand_over, is_successful, log_unfinished
 from forebay.runtime.grpc.cancellation import cancel_requests, cancellable, failed, raise_if_interrupted
 from forebay.runtime.grpc.heartbeats import HeartbeatWriter
-from forebay.util.cancellation import clean_up
+from forebay.util.cancellation import cleaning_up
 from forebay.util.library_log import LibraryLogger
 from forebay.util.misuse import check_payloads
 
@@ -325,14 +325,14 @@ class Publisher:
         the caller is handling an error or a cancellation.
         """
         has_succeeded = is_successful(sys.exception())
-        try:
-            if has_succeeded:
-                await hand_over(self.finish())
-            else:
-                await self.write_merged()
-        finally:
-            self._give_up()
-            await clean_up(self.withdraw())
+        async with cleaning_up(self.withdraw):
+            try:
+                if has_succeeded:
+                    await hand_over(self.finish())
+                else:
+                    await self.write_merged()
+            finally:
+                self._give_up()
 
     async def finish(self) -> None:
         """Wait for the outcomes of the calls so far, except those that were cancelled. Internal."""

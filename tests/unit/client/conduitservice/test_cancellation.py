@@ -98,3 +98,14 @@ async def test_cancelled_block_ends_although_the_node_does_not_answer(node, monk
     may_answer.set()
     await node.attaches[0].cancelled.wait()
     assert len(node.undeclared) == 1
+
+
+@pytest.mark.parametrize("handover_seconds", [600])
+async def test_cancelled_close_of_a_publisher_ends_before_the_node_answers(node, attachment, monkeypatch):
+    publisher = await attachment.publisher("/a")
+    monkeypatch.setattr(publisher, "finish", asyncio.Event().wait)
+    may_answer = stall(node, "Undeclare")
+    await cancel(publisher.close())
+    may_answer.set()
+    await settle()
+    assert len(node.undeclared) == 1
