@@ -137,6 +137,11 @@ validations:
   messageExpression: '"ConduitNode/" + string(object.metadata.name) + ": spec.hostNetwork: exposes the node without authentication,
     so anyone who can reach its host can publish and subscribe; set spec.authentication, or add the annotation `forebay.dev/ignore-warnings:
     spec.hostNetwork`"'
+- expression: request.kind.kind != "ConduitNode" || "spec.authentication" in variables.ignored || !(has(variables.spec.access)
+    && variables.spec.access.exists(item, true) && !(has(variables.spec.authentication)))
+  messageExpression: '"ConduitNode/" + string(object.metadata.name) + ": spec.authentication: is not set, and spec.access
+    applies only to gRPC, so anyone who can reach the peer port can publish and subscribe; set it, or add the annotation `forebay.dev/ignore-warnings:
+    spec.authentication`"'
 - expression: request.kind.kind != "Announcer" || "spec.externalService" in variables.ignored || !((!(has(variables.spec.listeners)
     && has(variables.spec.listeners.http) && has(variables.spec.listeners.http.enabled) && variables.spec.listeners.http.enabled
     == false || has(variables.spec.listeners) && has(variables.spec.listeners.http) && has(variables.spec.listeners.http.address)

@@ -23,7 +23,10 @@ spec:
 ---
 apiVersion: forebay.dev/v1alpha1
 kind: ConduitNode
-metadata: {name: plant}
+metadata:
+  name: plant
+  # These rules cover only gRPC. The peer port stays open to every pod until you set spec.authentication.
+  annotations: {forebay.dev/ignore-warnings: spec.authentication}
 spec:
   clients: [till]
   access:

@@ -247,6 +247,14 @@ EXPOSURES = (
         "exposes the node without authentication, so anyone who can reach its host can publish and subscribe",
         f"set spec.authentication, or {how_to_ignore('hostNetwork')}",
     ),
+    WarningRule(
+        "ConduitNode",
+        "authentication",
+        AllOf(Lists("access"), Not(Has("authentication"))),
+        "is not set, and spec.access applies only to gRPC, so anyone who can reach the peer port can publish and "
+        "subscribe",
+        f"set it, or {how_to_ignore('authentication')}",
+    ),
     _exposure(
         "Announcer",
         AllOf(AnyOf(_announces_over("http"), _announces_over("udp")), Not(Equals("torrents.mode", "allow"))),

@@ -63,11 +63,13 @@ def test_misspelled_word_or_role_is_named():
 def test_overlay_of_the_tour_restricts_every_service_and_causes_no_warning():
     tour = CHECKOUT / "examples" / "tour"
     overlay = yaml.safe_load_all((tour / "access" / "rules.yaml").read_text())
-    rules = {(each["kind"], each["metadata"]["name"]): each["spec"] for each in overlay}
+    rules = {(each["kind"], each["metadata"]["name"]): each for each in overlay}
     manifests = [each for file in tour.glob("*.yaml") for each in yaml.safe_load_all(file.read_text())]
     for each in manifests:
         if each["kind"] not in ("Spill", "StoreQueue", "Peerfeed"):
-            each["spec"] |= rules.pop((each["kind"], each["metadata"]["name"]))
+            patch = rules.pop((each["kind"], each["metadata"]["name"]))
+            each["metadata"] |= patch["metadata"]
+            each["spec"] |= patch["spec"]
     assert (rules, risks(manifests)) == ({}, [])
 
 

@@ -131,6 +131,8 @@ CASES = [
     ([manifest("ConduitNode", externalService={"type": "ClusterIP"})], []),
     ([manifest("ConduitNode", externalService=RANGES)], []),
     ([manifest("ConduitNode", authentication=KEYS)], []),
+    ([manifest("ConduitNode", externalService=RANGES, access=[{"principal": "@forebay"}])], ["authentication"]),
+    ([manifest("ConduitNode", authentication=KEYS, access=[{"principal": "@forebay"}])], []),
     ([manifest("ConduitNode", hostNetwork=True)], ["hostNetwork"]),
     ([manifest("Announcer")], ["externalService"]),
     ([manifest("Announcer", torrents={"mode": "allow"})], []),
