@@ -34,6 +34,7 @@ MAX_RETRY_AFTER_LENGTH = 64
 URL_CACHE_SIZE = 4096
 """Number of parsed tracker URLs to cache."""
 _REDIRECTS = range(300, 400)
+_CLIENT_ERRORS = range(400, 500)
 _REJECTIONS = frozenset({400, 403, 404})
 _TOO_MANY_REQUESTS = 429
 _Key = tuple[str, bytes]
@@ -103,8 +104,8 @@ def _body(reply: HttpReply) -> bytes:
 
 
 def _refusal(reply: HttpReply) -> UpstreamFailure | None:
-    """Return the `failure reason` of a tracker that refuses a torrent with HTTP 400, 403 or 404."""
-    if reply.status not in _REJECTIONS:
+    """Return the `failure reason` of a tracker that refuses a torrent with a 4xx status. 429 concerns all."""
+    if reply.status not in _CLIENT_ERRORS or reply.status == _TOO_MANY_REQUESTS:
         return None
     try:
         outcome = parse_response(_body(reply)).outcome

@@ -7,7 +7,7 @@ import secrets
 import socket
 from typing import TYPE_CHECKING, cast
 
-from forebay.announcer.upstream.udp_messages import CONNECT, ERROR, HEAD, connect_request, connection_id
+from forebay.announcer.upstream.udp_messages import CONNECT, ERRORS, HEAD, connect_request, connection_id
 from forebay.announcer.wire.addresses import packed
 
 if TYPE_CHECKING:
@@ -63,7 +63,7 @@ class UdpChannel(asyncio.DatagramProtocol):
         expected, response = self._transactions.get(transaction, (None, None))
         if response is None or response.done():
             return
-        if action == ERROR:
+        if action in ERRORS:
             response.set_exception(TrackerError(data))
         elif action == expected:
             response.set_result(data)

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 
 CONNECT, ANNOUNCE, ERROR = 0, 1, 3
 """Actions."""
+ERRORS = ERROR, ERROR << 24
+"""opentracker sends the action of an error in little-endian order."""
 HEAD = 8
 """Bytes of the action and transaction id that start every response."""
 
@@ -105,6 +107,8 @@ def _url_data(url: str) -> bytes:
 def read_announce_response(response: bytes, *, ipv6: bool, local_address: bytes = b"") -> Outcome:
     """Decode an announce response. Its peers have the address family of the packet."""
     body = response[HEAD:]
+    if not body:  # opentracker refuses an unlisted torrent in this way.
+        return UpstreamFailure(FailureCause.FAILURE_REASON, "the tracker refused the torrent without a reason")
     if len(body) < _ANNOUNCED.size:
         return UpstreamFailure(FailureCause.BAD_ANSWER, f"truncated response of {len(response)} bytes")
     interval, leechers, seeders = _ANNOUNCED.unpack_from(body)

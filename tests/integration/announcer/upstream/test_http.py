@@ -246,8 +246,9 @@ async def test_tracker_cookies_are_not_sent_back(http, tracker):
     [({}, FailureCause.FAILURE_REASON), ({"retry_in": "never"}, FailureCause.RETRY_NEVER)],
     ids=["refusal", "never"],
 )
-async def test_a_failure_reason_is_read_from_an_error_status_too(http, monkeypatch, fields, cause):
-    monkeypatch.setitem(trackers.REPLIES, "/refusal", trackers.Reply(trackers.failure_reply(**fields).body, 404))
+@pytest.mark.parametrize("status", [401, 404, 410])
+async def test_a_failure_reason_is_read_from_an_error_status_too(http, monkeypatch, fields, cause, status):
+    monkeypatch.setitem(trackers.REPLIES, "/refusal", trackers.Reply(trackers.failure_reply(**fields).body, status))
     other = trackers.HttpTracker()
     await other.start()
     outcome = await http.announce(spec(url=other.url("/refusal")), announce())

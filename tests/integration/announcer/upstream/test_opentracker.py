@@ -1,9 +1,13 @@
 """Announces to a real opentracker, over HTTP and UDP."""
 
+import asyncio
+
 import pytest
 
 from forebay.announcer.announce import Event
 from forebay.announcer.forwarding.outcome import FailureCause, UpstreamResponse
+from forebay.announcer.upstream import udp_channel
+from forebay.announcer.upstream.udp_messages import connection_id
 from forebay.announcer.upstream.upstreams import UpstreamClient
 from forebay.runtime import SystemClock
 from support.announcer.dispatcher_harness import announce, padded_id, spec
@@ -20,7 +24,9 @@ def opentracker():
     """The port of a tracker that serves the torrents of this module."""
     if reason := lacking():
         missing(reason)
-    torrents = [padded_id(f"{scheme}-{test}") for scheme in ("http", "udp") for test in ("peers", "stop", "seed")]
+    torrents = [
+        padded_id(f"{scheme}-{test}") for scheme in ("http", "udp") for test in ("peers", "stop", "seed", "renewal")
+    ]
     with run_opentracker(torrents) as (port, _):
         yield port
 
@@ -61,9 +67,17 @@ async def test_opentracker_reports_seeder_and_leecher_counts(upstreams, tracker)
     assert (answer.complete, answer.incomplete) == (1, 1)
 
 
-async def test_announce_of_a_torrent_unknown_to_opentracker_fails(upstreams, tracker):
+async def test_announce_of_a_torrent_unknown_to_opentracker_is_refused(upstreams, tracker):
     failed = await upstreams.announce(tracker, announce(UNKNOWN))
-    assert failed.cause in (FailureCause.FAILURE_REASON, FailureCause.BAD_ANSWER)
+    assert failed.cause is FailureCause.FAILURE_REASON
+
+
+async def test_connection_id_that_opentracker_refuses_is_renewed(upstreams, opentracker, monkeypatch):
+    tracker = spec("udp", f"udp://127.0.0.1:{opentracker}/announce")
+    wrong = [12345]
+    monkeypatch.setattr(udp_channel, "connection_id", lambda reply: wrong.pop() if wrong else connection_id(reply))
+    answer = await asyncio.wait_for(upstreams.announce(tracker, announce("udp-renewal")), 60)
+    assert isinstance(answer, UpstreamResponse)
 
 
 def _peers(answer):

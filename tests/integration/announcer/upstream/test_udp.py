@@ -155,7 +155,7 @@ async def test_error_response_to_connect_fails_only_that_announce(udp, udp_track
 
 
 async def test_truncated_udp_response_fails_as_bad_answer(udp, udp_tracker):
-    udp_tracker.answer = b""
+    udp_tracker.answer = bytes(4)
     assert (await udp.announce(spec(url=udp_tracker.url()), announce())).cause is FailureCause.BAD_ANSWER
 
 

@@ -133,10 +133,14 @@ def test_out_of_range_udp_interval_is_clamped(interval, seconds):
     assert read_announce_response(response_packet(interval), ipv6=False).interval == seconds
 
 
-@pytest.mark.parametrize("length", [8, 19])
+@pytest.mark.parametrize("length", [9, 19])
 def test_truncated_response_failure_reports_its_length(length):
     failed = read_announce_response(response_packet()[:length], ipv6=False)
     assert failed == UpstreamFailure(FailureCause.BAD_ANSWER, f"truncated response of {length} bytes")
+
+
+def test_response_with_only_a_header_is_a_refusal():
+    assert read_announce_response(response_packet()[:8], ipv6=False).cause is FailureCause.FAILURE_REASON
 
 
 def test_udp_error_packet_becomes_a_failure_with_its_message():
