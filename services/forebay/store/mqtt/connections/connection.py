@@ -340,11 +340,15 @@ class MqttConnection(ClientProtocol):
         self._heard_at = dispatcher.end
 
     async def _change_subscriptions(self, head: int, body: bytes) -> None:
+        bodies = [body]
+        while self._link.session.id and self._held and self._held[0][0] == head:  # They share a sync.
+            bodies.append(self._held.pop(0)[1])
+            self._held_bytes -= len(bodies[-1]) + HELD_OVERHEAD
         await self._publishing.drain()
         await self._sessions.dispatcher.catch_up()
         if not self._link.closed:
             change = self._subscribing.subscribe if head == packets.SUBSCRIBE else self._subscribing.unsubscribe
-            await change(body)
+            await change(bodies)
 
     def _disconnect(self, body: bytes) -> None:
         link = self._link

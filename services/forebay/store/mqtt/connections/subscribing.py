@@ -1,6 +1,7 @@
 """Handles SUBSCRIBE and UNSUBSCRIBE. A connection can end at any `await`, and must then leave its session alone."""
 
 import asyncio
+from collections.abc import Sequence
 
 from forebay.runtime.errors import PermissionDeniedError, ServiceError
 from forebay.store.access.principal import Permission
@@ -32,12 +33,34 @@ class Subscribing:
         self._dispatcher = dispatcher
         self._delivering = delivering
 
-    async def subscribe(self, body: bytes) -> None:
-        """Add subscriptions, and answer when they are stored."""
-        packet_id, filters = self._link.codec.subscribe(body)
+    async def subscribe(self, bodies: Sequence[bytes]) -> None:
+        """Add the subscriptions of consecutive packets, and answer when they are stored."""
+        replies: list[bytes] = []
+        try:
+            for body in bodies:
+                packet_id, filters = self._link.codec.subscribe(body)
+                if replies and any(name in self._session.outbox.snapshots for name, _ in filters):
+                    await self._answer_and_send(replies)  # Each of the two packets gets the retained messages.
+                if self._link.closed:
+                    return
+                self._delivering.paused = True
+                replies.append(await self._subscribe_all(packet_id, filters))
+        except MqttError:
+            await self._answer(replies)
+            raise
+        await self._answer(replies)
+        self._delivering.paused = False
+
+    async def _answer_and_send(self, replies: list[bytes]) -> None:
+        await self._answer(replies)
+        replies.clear()
+        self._delivering.paused = False
+        self._delivering.send()
+
+    async def _subscribe_all(self, packet_id: int, filters: Sequence[tuple[str, Options]]) -> bytes:
+        """Handle one packet, and return its SUBACK."""
         codes = list[int]()
         problem = ""
-        self._delivering.paused = True
         for name, options in filters:
             try:
                 codes.append(await self._subscribe(name, options))
@@ -49,9 +72,8 @@ class Subscribing:
                 codes.append(error.code)
             await asyncio.sleep(0)  # A filter can match all retained messages.
             if self._link.closed:
-                return
-        await self._answer(self._link.codec.suback(SUBACK, packet_id, codes, problem))
-        self._delivering.paused = False
+                break
+        return self._link.codec.suback(SUBACK, packet_id, codes, problem)
 
     async def _subscribe(self, name: str, options: Options) -> int:
         session = self._session
@@ -117,8 +139,18 @@ class Subscribing:
                 else:
                     await self._consume(name, subscription.filter)
 
-    async def unsubscribe(self, body: bytes) -> None:
-        """Remove subscriptions, and answer when that is stored."""
+    async def unsubscribe(self, bodies: Sequence[bytes]) -> None:
+        """Remove the subscriptions of consecutive packets, and answer when that is stored."""
+        replies = []
+        try:
+            for body in bodies:
+                replies.append(self._unsubscribe_all(body))  # noqa: PERF401 - an error keeps the earlier replies
+        except MqttError:
+            await self._answer(replies)
+            raise
+        await self._answer(replies)
+
+    def _unsubscribe_all(self, body: bytes) -> bytes:
         packet_id, names = self._link.codec.unsubscribe(body)
         codes = []
         for name in names:
@@ -127,9 +159,10 @@ class Subscribing:
             self._session.outbox.set_snapshot(name, None)
             removed = self._subscriptions.remove(self._session, name)
             codes.append(Reason.SUCCESS if removed else Reason.NO_SUBSCRIPTION_EXISTED)
-        await self._answer(self._link.codec.suback(UNSUBACK, packet_id, codes))
+        return self._link.codec.suback(UNSUBACK, packet_id, codes)
 
-    async def _answer(self, reply: bytes) -> None:
-        self._dispatcher.commit(self._session, (durable := asyncio.Event()).set)
-        await durable.wait()
-        self._link.reply(reply)
+    async def _answer(self, replies: Sequence[bytes]) -> None:
+        if replies and not self._link.closed:
+            self._dispatcher.commit(self._session, (durable := asyncio.Event()).set)
+            await durable.wait()
+            self._link.reply(b"".join(replies))
