@@ -226,3 +226,13 @@ def test_mosquitto_clients_exchange_a_message_through_a_persistent_session(port,
     run("mosquitto_sub", "-c", "-i", name, "-E")
     run("mosquitto_pub", "-m", "21.5")
     assert run("mosquitto_sub", "-c", "-i", name, "-C", "1") == b"21.5\n"
+
+
+def test_qos_0_message_passes_a_full_window(paho, raw, name):
+    worker = raw(version=5, ReceiveMaximum=1).subscribe(f"{name}/#")
+    sender = paho()
+    for _ in range(2):
+        sender.publish(f"{name}/jobs", b"job")
+    sender.publish(f"{name}/answers", b"answer", qos=0)
+    assert worker.receive().payload == b"job"
+    assert worker.expect(0x30).endswith(b"answer")

@@ -86,7 +86,7 @@ async def test_offline_session_keeps_only_its_place(core):
     (await stalled_subscriber(core)).send(DISCONNECT)
     session = next(each for each in core.mqtt.sessions.by_key.values() if each.id)
     await core.until(lambda: not session.connection)
-    assert session.outbox._snapshots["state/#"]._page is None
+    assert session.outbox.snapshots["state/#"]._page is None
 
 
 async def test_later_subscriber_gets_the_changes_that_a_shared_list_lacks(core, sender):

@@ -7,11 +7,13 @@ from dataclasses import dataclass
 from itertools import accumulate
 from operator import sub
 from typing import Generic, NamedTuple, TypeVar
+from zlib import crc32
 
 from forebay.store.access.scope import Scope
 from forebay.store.mqtt.backlogs.message_log import Entry, MessageLog
 from forebay.store.mqtt.wire.messages import ClientKey
 from forebay.store.mqtt.wire.packets import Options
+from forebay.util.topic_filters import covers
 
 S = TypeVar("S")
 """The type of a session."""
@@ -21,6 +23,11 @@ MESSAGE_BYTES, FEED_BYTES = 32, 1200
 _POSITION, _TOTAL, _DETAILS, _WIDTH = range(4)
 """The numbers of a message. The total is the size of all so far; the details are its expiry, QoS and retain flag."""
 _MAX_EXPIRY = (1 << 61) - 1
+_HASH_BYTES = 4
+
+
+def _hash(topic: str) -> bytes:
+    return crc32(topic.encode()).to_bytes(_HASH_BYTES)
 
 
 def pack_details(entry: Entry, qos: int, retain: bool) -> int:
@@ -97,6 +104,7 @@ class Feed(Generic[S]):
         "_places",
         "_rest",
         "_rows",
+        "_topics",
         "end",
         "first",
         "idle",
@@ -126,6 +134,8 @@ class Feed(Generic[S]):
         self._base = -1
         """The index of the first row. One before `first` is kept for its total."""
         self._rows = array("Q", [0] * _WIDTH)
+        self._topics = bytearray()
+        """A hash of the topic of each message from `first_named` on."""
         self._rest: Feed[S] | None = None
         """The copy that readers have taken with them since the last message."""
         self._places: dict[int, int] = {}
@@ -196,13 +206,18 @@ class Feed(Generic[S]):
         rest.end = self.end
         rest._base = index - 1
         rest._rows = self._rows[(index - 1 - self._base) * _WIDTH :]
+        rest._topics = self._topics[(index - self.end) * _HASH_BYTES :]
         for position in rest._rows[_WIDTH::_WIDTH]:
             log.pin(position)
         log.feed_bytes[self.key.host] += FEED_BYTES + MESSAGE_BYTES * (self.end - index)
         return rest
 
-    def append(self, log: MessageLog, entry: Entry, qos: int, retain: bool) -> list[Reader[S]]:
-        """Add a message, and return the readers that were idle."""
+    def append(self, log: MessageLog, entry: Entry, qos: int, retain: bool, topic: str = "") -> list[Reader[S]]:
+        """Add a message, and return the readers that were idle. The topic is empty if it is unknown."""
+        if topic:
+            self._topics += _hash(topic)
+        else:
+            self._topics.clear()
         rows = self._rows
         rows.fromlist([entry.position, rows[_TOTAL - _WIDTH] + entry.size, pack_details(entry, qos, retain)])
         log.pin(entry.position)
@@ -255,11 +270,50 @@ class Feed(Generic[S]):
             at += _WIDTH
         log.feed_bytes[host] -= MESSAGE_BYTES * (index - self.first)
         self.first = index
+        del self._topics[: max(0, index - self.first_named) * _HASH_BYTES]
         if 4 * at > len(rows):
             self._rows = rows[at - _WIDTH :]
             self._base = index - 1
         if index == self.end and not self.members:
             log.feed_bytes[host] -= FEED_BYTES
+
+    @property
+    def first_named(self) -> int:
+        """The index from which the topics are known. Those of restored messages are not, until `name`."""
+        return self.end - len(self._topics) // _HASH_BYTES
+
+    def unnamed(self, log: MessageLog, reader: Reader[S], count: int) -> dict[int, Entry]:
+        """Return a reader's last messages of unknown topics by index, newest first, and each with a reference."""
+        indexes = range(self.first_named - 1, reader.index - 1, -1)[:count]
+        host = self.key.host
+        return {at: log.entry_at(self.position(at), self.size(at, at + 1), self.expires_ms(at), host) for at in indexes}
+
+    def name(self, index: int, topic: str) -> None:
+        """Record the topic of a message, if it is the last one of `unnamed`."""
+        if self.first <= index == self.first_named - 1:
+            self._topics[:0] = _hash(topic)
+
+    def last_of(self, reader: Reader[S], topic: str, position: int) -> int | None:
+        """Return the position of a reader's last message of a topic, up to a position; -1 if there is none.
+
+        Returns None if that depends on topics that are unknown.
+        """
+        pattern = self.key.scope.pattern
+        if pattern and not covers(pattern.split("/"), topic.split("/")):
+            return -1
+        stop = self._index_at(position + 1)
+        if stop <= reader.index:
+            return -1
+        if pattern == topic:
+            return self.position(stop - 1)
+        named = self.first_named
+        start = max(0, reader.index - named) * _HASH_BYTES
+        end = max(0, stop - named) * _HASH_BYTES
+        while (at := self._topics.rfind(_hash(topic), start, end)) >= 0:
+            if not at % _HASH_BYTES:
+                return self.position(named + at // _HASH_BYTES)
+            end = at + _HASH_BYTES - 1
+        return -1 if named <= reader.index else None
 
     def position(self, index: int) -> int:
         """Return the position of a message in the log."""

@@ -144,7 +144,7 @@ class Feeds:
         self.unrecorded.feeds.update(feeds)
         self.unrecorded.effort += work + entry.size // BYTES_PER_READ
         for feed in feeds:
-            for reader in feed.append(self._log, entry, message.qos, message.retain):
+            for reader in feed.append(self._log, entry, message.qos, message.retain, message.topic):
                 reader.session.outbox.backlog.wake(reader, entry.position)
                 work += 1
                 if reader.session.connection:

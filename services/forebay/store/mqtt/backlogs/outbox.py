@@ -3,12 +3,16 @@
 from collections import deque
 from collections.abc import Container
 from math import inf
+from typing import TYPE_CHECKING
 
 from forebay.store.mqtt.backlogs.backlog import Backlog
 from forebay.store.mqtt.backlogs.feed import Delivery
 from forebay.store.mqtt.backlogs.message_log import CACHED_BYTES, MessageLog
 from forebay.store.mqtt.records import Progress
 from forebay.store.mqtt.retained.snapshot import Snapshot
+
+if TYPE_CHECKING:
+    from forebay.store.mqtt.backlogs.held_back import HeldBack
 
 MAX_PACKET_ID = 65_535
 _NO_MESSAGES: deque[Delivery] = deque(maxlen=0)
@@ -20,13 +24,14 @@ class Outbox:
 
     __slots__ = (
         "_log",
-        "_snapshots",
-        "_transient",
         "_transient_bytes",
         "backlog",
+        "held_back",
         "in_flight",
         "in_flight_bytes",
         "last_id",
+        "snapshots",
+        "transient",
     )
 
     def __init__(self, log: MessageLog, cursor: int = 0, last_id: int = 0) -> None:
@@ -35,21 +40,23 @@ class Outbox:
         self.in_flight: dict[int, Delivery | None] = {}
         """By packet identifier, oldest first. None while PUBCOMP is awaited."""
         self.in_flight_bytes = 0
+        self.held_back: HeldBack | None = None
+        """The first messages of `transient`, as far as they have been found to wait for others."""
         self._log = log
-        self._transient = _NO_MESSAGES
+        self.transient = _NO_MESSAGES
         """The messages with QoS 0, which only a connected client has."""
         self._transient_bytes = 0
-        self._snapshots: dict[str, Snapshot] = {}
+        self.snapshots: dict[str, Snapshot] = {}
         """By filter. They are sent in turn."""
 
     @property
     def unsent(self) -> int:
         """Number of unsent messages, including retained ones."""
-        return self.backlog.count + len(self._transient) + self._unsent_retained
+        return self.backlog.count + len(self.transient) + self._unsent_retained
 
     @property
     def _unsent_retained(self) -> int:
-        return sum(each.count for each in self._snapshots.values())
+        return sum(each.count for each in self.snapshots.values())
 
     @property
     def size_bytes(self) -> int:
@@ -59,62 +66,63 @@ class Outbox:
     @property
     def has_unsent(self) -> bool:
         """Whether `take` may be called."""
-        return bool(self.backlog.heads or self._transient or self._snapshots)
+        return bool(self.backlog.heads or self.transient or self.snapshots)
 
     def add_transient(self, delivery: Delivery) -> None:
         """Append a message with QoS 0, once for each matching subscription."""
-        transient = self._transient
+        transient = self.transient
         if transient and transient[-1].entry is delivery.entry:
             transient[-1] = transient[-1].merge(delivery)
         else:
             if transient is _NO_MESSAGES:
-                transient = self._transient = deque()
+                transient = self.transient = deque()
             transient.append(delivery)
             self._transient_bytes += self._log.hold(delivery.entry).size
 
     def set_snapshot(self, name: str, snapshot: Snapshot | None) -> None:
         """Replace the unsent retained messages of a filter."""
-        self._snapshots.pop(name, None)
+        self.snapshots.pop(name, None)
+        self.held_back = None
         if snapshot and snapshot.peek() is not None:
-            if self._snapshots:
+            if self.snapshots:
                 snapshot.pause()
-            self._snapshots[name] = snapshot
+            self.snapshots[name] = snapshot
 
     def pause(self) -> None:
         """Free the memory that only a connected client needs."""
-        for snapshot in self._snapshots.values():
+        for snapshot in self.snapshots.values():
             snapshot.pause()
 
     def resume(self) -> None:
         """Prepare for a client that has been offline."""
-        for snapshot in self._snapshots.values():
+        for snapshot in self.snapshots.values():
             snapshot.include_missed()
 
     def take(self, count: int, size: int) -> list[Delivery]:
         """Remove the next messages to send, and no more once either limit is reached."""
-        if self._snapshots and (retained := self._take_retained()):
+        if self.snapshots and (retained := self._take_retained()):
             return [retained]
-        if self._transient or (self._snapshots and self.backlog.heads):
+        if self.transient or (self.snapshots and self.backlog.heads):
             return [self._take_oldest()]
         return self.backlog.take_many(count, size) if self.backlog.heads else []
 
     def _take_retained(self) -> Delivery | None:
         """Return the next retained message, unless an older one waits, which must not follow its topic's value."""
         heads = self.backlog.heads
-        oldest = min(heads[0][0] if heads else inf, self._transient[0].entry.position if self._transient else inf)
-        while self._snapshots:
-            name, snapshot = next(iter(self._snapshots.items()))
+        oldest = min(heads[0][0] if heads else inf, self.transient[0].entry.position if self.transient else inf)
+        while self.snapshots:
+            name, snapshot = next(iter(self.snapshots.items()))
             delivery = snapshot.take(oldest)
             is_finished = snapshot.peek() is None
             if is_finished:
-                del self._snapshots[name]
+                del self.snapshots[name]
             if delivery or not is_finished:
                 return delivery
         return None
 
     def _take_oldest(self) -> Delivery:
         heads = self.backlog.heads
-        transient = self._transient
+        transient = self.transient
         next_stored = heads[0][0] if heads else inf
         next_transient = transient[0].entry.position if transient else inf
         if next_transient < next_stored:
@@ -127,16 +135,23 @@ class Outbox:
         return delivery
 
     def _take_transient(self) -> Delivery:
-        delivery = self._transient.popleft()
+        return self.take_transient_at(0)
+
+    def take_transient_at(self, index: int) -> Delivery:
+        """Remove a message with QoS 0, possibly out of turn, and return it with its reference."""
+        delivery = self.transient[index]
+        del self.transient[index]
         self._transient_bytes -= delivery.entry.size
+        if self.held_back:
+            self.held_back.discard(delivery)
         return delivery
 
     def trim(self, max_count: int, max_bytes: int) -> int:
         """Drop the oldest messages beyond these limits, first those with QoS 0. Returns their number."""
-        count = self.backlog.count + len(self._transient) - max_count
+        count = self.backlog.count + len(self.transient) - max_count
         size = self.size_bytes - max_bytes
         dropped = 0
-        while self._transient and (dropped < count or size > 0):
+        while self.transient and (dropped < count or size > 0):
             self._log.release(entry := self._take_transient().entry)
             size -= entry.size
             dropped += 1
@@ -145,12 +160,12 @@ class Outbox:
     @property
     def weight(self) -> int:
         """An upper bound on the memory that `shed` can free."""
-        return self._transient_bytes + CACHED_BYTES * len(self._transient)
+        return self._transient_bytes + CACHED_BYTES * len(self.transient)
 
     def shed(self, weight: float) -> int:
         """Drop old messages with QoS 0 of this weight. Returns their number."""
         dropped = 0
-        while weight > 0 and self._transient:
+        while weight > 0 and self.transient:
             entry = self._take_transient().entry
             weight -= entry.size + CACHED_BYTES
             self._log.release(entry)
@@ -159,13 +174,14 @@ class Outbox:
 
     def drop_transient(self, *, only_stored: bool = False) -> int:
         """Drop the messages with QoS 0, or those of them that take space in the log. Returns their number."""
-        before = len(self._transient)
+        before = len(self.transient)
         for delivery in [self._take_transient() for _ in range(before)]:
             if only_stored and delivery.entry.unstored:
                 self.add_transient(delivery)
             self._log.release(delivery.entry)
-        self._transient = self._transient or _NO_MESSAGES
-        return before - len(self._transient)
+        self.transient = self.transient or _NO_MESSAGES
+        self.held_back = None
+        return before - len(self.transient)
 
     def next_id(self, taken: Container[int]) -> int:
         """Return an unused packet identifier."""
@@ -199,7 +215,7 @@ class Outbox:
         for packet_id in held:
             self.settle(packet_id)
         retained = self._unsent_retained
-        self._snapshots.clear()
+        self.snapshots.clear()
         return len(held) + retained + self.shed(inf) + self.backlog.clear()
 
     def progress(self) -> Progress:
@@ -208,5 +224,5 @@ class Outbox:
             (number, each.entry.position, *each[1:]) if each else (number, -1, 2, False, ())
             for number, each in self.in_flight.items()
         ]
-        snapshots = [(name, each.first, each.last) for name, each in self._snapshots.items()]
+        snapshots = [(name, each.first, each.last) for name, each in self.snapshots.items()]
         return Progress(self.backlog.cursor, self.last_id, in_flight, snapshots)

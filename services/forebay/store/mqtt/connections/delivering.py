@@ -10,6 +10,7 @@ from forebay.runtime.transfer_budget import TransferBudget
 from forebay.store.mqtt.backlogs.dispatcher import Dispatcher
 from forebay.store.mqtt.backlogs.feed import Delivery
 from forebay.store.mqtt.connections.link import Link
+from forebay.store.mqtt.connections.overtaking import Assigned, Overtaking
 from forebay.store.mqtt.connections.shared_consumer import SharedConsumer, SharedDelivery
 from forebay.store.mqtt.context import Context, Drop
 from forebay.store.mqtt.wire.errors import Reason
@@ -47,8 +48,8 @@ class Delivering:
         self._context = context
         self._log = self._dispatcher.log
         self._budget = budget
-        self._assigned = deque((packet_id, each, DUP) for packet_id, each in self._outbox.in_flight.items())
-        """Unsent packets: the identifier, the message or None for PUBREL, and flags."""
+        self._assigned: Assigned = deque((packet_id, each, DUP) for packet_id, each in self._outbox.in_flight.items())
+        self._overtaking: Overtaking | None = None
         self._releases: list[bytes] = []
         self._parts: list[bytes] = []
         self._size = self._now_ms = self._first_sent = 0
@@ -149,6 +150,8 @@ class Delivering:
         assigned = self._assigned
         in_flight = self._outbox.in_flight
         progressed = not assigned and self._assign()
+        if not progressed and self._is_window_full():
+            progressed = self._overtake()
         while assigned and not self._committing and self._size < BATCH_BYTES:
             packet_id, delivery, flags = assigned[0]
             if packet_id and in_flight.get(packet_id, ()) is not delivery:
@@ -156,6 +159,8 @@ class Delivering:
             elif delivery is None:
                 self._parts.append(self._link.codec.ack(PUBREL, packet_id))
                 self.unacknowledged[packet_id] = None
+            elif self._has_expired(delivery, flags):
+                self._drop(packet_id, delivery, "expired")
             elif (packet_id and len(self.unacknowledged) >= self.window) or not self._add_cached(
                 packet_id, delivery, flags
             ):
@@ -163,6 +168,29 @@ class Delivering:
             assigned.popleft()
             progressed = True
         return progressed
+
+    def _has_expired(self, delivery: Delivery, flags: int) -> bool:
+        """Return whether a message must not be sent any more. An exchange with QoS 2 that has begun is completed."""
+        return 0 < delivery.entry.expires_ms <= self._now_ms and not (flags and delivery.qos == 2)
+
+    def _is_window_full(self) -> bool:
+        """Return whether the next message waits for an acknowledgement. Call it after an attempt to assign one."""
+        if not self._assigned:
+            return self._outbox.has_unsent
+        return bool(self._assigned[0][0]) and len(self.unacknowledged) >= self.window and not self._committing
+
+    def _overtake(self) -> bool:
+        """Assign messages with QoS 0, which no window limits, and return whether there were any."""
+        outbox = self._outbox
+        if not (outbox.transient or outbox.snapshots or any(not packet_id for packet_id, _, _ in self._assigned)):
+            return False
+        self._overtaking = self._overtaking or Overtaking(self._log, outbox, self._assigned, self._send_soon)
+        before = len(self._assigned)
+        if not self._overtaking.advance(BATCH_MESSAGES, BATCH_BYTES):
+            return False
+        self._dispatcher.assigned += len(self._assigned) - before
+        self._dispatcher.unsaved.add(self._session)
+        return True
 
     def _add_cached(self, packet_id: int, delivery: Delivery, flags: int) -> bool:
         """Add or drop a message. Returns False if it has to wait."""
@@ -213,20 +241,35 @@ class Delivering:
 
     def _add_shared(self, shared: SharedConsumer) -> bool:
         before = len(shared.unsent)
-        while shared.unsent and len(self.unacknowledged) < self.window and self._size < BATCH_BYTES:
+        waiting = []
+        waiting_topics = set()
+        has_qos_0 = False
+        while shared.unsent and self._size < BATCH_BYTES:
+            is_full = len(self.unacknowledged) >= self.window
+            if is_full and not shared.may_overtake:
+                break
             delivery, message = shared.unsent.popleft()
             if not (subscription := self._session.subscriptions.get(delivery.source.consumer.name)):
                 delivery.settle(pb.DISPOSITION_REQUEUE)
                 continue
             qos = min(message.qos, subscription.options.qos)
+            if message.topic in waiting_topics or (qos and is_full):
+                waiting.append((delivery, message))
+                waiting_topics.add(message.topic)
+                has_qos_0 |= not qos
+                continue
             retain = message.retain and subscription.options.retain_as_published
             packet_id = self._outbox.next_id(self.unacknowledged) if qos else 0
-            if failure := self._add(message, qos << 1 | retain, packet_id, subscription.identifiers):
+            failure: Drop | None = "expired" if 0 < message.expires_ms <= self._now_ms else None
+            if failure := failure or self._add(message, qos << 1 | retain, packet_id, subscription.identifiers):
                 self._dispatcher.dropped(self._session, failure)
             if failure or not qos:
                 delivery.settle()
             else:
                 self.unacknowledged[packet_id] = delivery
+        if not shared.unsent:
+            shared.may_overtake = has_qos_0
+        shared.unsent.extendleft(reversed(waiting))
         if before and not shared.unsent:
             shared.wake()
         return len(shared.unsent) < before
@@ -260,6 +303,7 @@ class Delivering:
     def close(self) -> None:
         """Drop the assigned messages with QoS 0. The others stay in flight."""
         self._budget.release(self)
+        self._outbox.held_back = None
         while self._assigned:
             packet_id, delivery, _ = self._assigned.popleft()
             if delivery and not packet_id:

@@ -34,6 +34,8 @@ class SharedConsumer:
         self, link: Link, subscribe: SubscriptionFactory, limits: SharedLimits, prefetch: int, send: Callable[[], None]
     ) -> None:
         self.unsent: deque[tuple[SharedDelivery, Publication]] = deque()
+        self.may_overtake = False
+        """Whether `unsent` may have a message with QoS 0, which a full window does not hold up."""
         self._link = link
         self._subscribe = subscribe
         self._limits = limits
@@ -87,6 +89,7 @@ class SharedConsumer:
         """See `Receiver`."""
         for number, content in enumerate(contents, first):
             self.unsent.append((SharedDelivery(subscription, number), Publication(content)))
+        self.may_overtake = True
         self._send()
 
     def cancelled(self, subscription: Subscription, error: ServiceError) -> None:

@@ -133,6 +133,10 @@ class RetainedMessages:
         """Return a new reference to the message of a topic."""
         return self._log.entry_at(retained.position, retained.size, retained.expires_ms, retained.host)
 
+    def get(self, host: str, topic: str) -> RetainedTopic | None:
+        """Return the record of a topic, also if its message has been deleted."""
+        return self._topics[host].get(topic)
+
     def has(self, host: str, topic: str) -> bool:
         """Return whether a topic has a message."""
         current = self._topics[host].get(topic)

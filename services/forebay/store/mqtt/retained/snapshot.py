@@ -1,8 +1,10 @@
 """The retained messages that one subscription has still to get: a range of positions, whatever their number."""
 
 from forebay.store.mqtt.backlogs.feed import Delivery
+from forebay.store.mqtt.retained.retained import RetainedTopic
 from forebay.store.mqtt.retained.retained_lists import Page, RetainedLists, Selection
 from forebay.store.mqtt.wire.packets import Options
+from forebay.util.topic_filters import covers
 
 
 class Snapshot:
@@ -52,6 +54,21 @@ class Snapshot:
         retained = self._page.topics[self._at]
         self._advance(self._page)
         return Delivery(self._lists.retained.entry(retained), min(retained.qos, self._qos), True, self._identifiers)
+
+    def next_with_qos_0(self) -> RetainedTopic | None:
+        """Return the next message if it will be sent with QoS 0."""
+        if self.peek() is None or self._page is None:
+            return None
+        retained = self._page.topics[self._at]
+        return None if retained.qos and self._qos else retained
+
+    def position_of(self, topic: str) -> int:
+        """Return the position of its unsent message of a topic; -1 if there is none."""
+        retained = self._lists.retained.get(self._selection.host, topic)
+        if retained is None or retained.deleted or not self.first <= retained.position <= self._until:
+            return -1
+        is_selected = any(covers(each.pattern.split("/"), topic.split("/")) for each in self._selection.scopes)
+        return retained.position if is_selected else -1
 
     def _advance(self, page: Page) -> None:
         self.first = page.positions[self._at] + 1
