@@ -1,6 +1,7 @@
 """The management routes, as KEDA and Flower request them."""
 
 import asyncio
+import platform
 import re
 from itertools import islice
 
@@ -203,3 +204,17 @@ async def test_mirror_answers_too(pods):
     await pods.start()
     await pods.wait_in_sync()
     assert (await get(pods.mirrors()[0], "queues/%2F/orders"))[1]["messages"] == 0
+
+
+async def test_overview_names_the_version_and_context_of_the_api(store):
+    _, overview = await get(store, "overview")
+    (context,) = overview["contexts"]
+    assert (overview["management_version"], context["port"]) == ("3.13.0", str(store.listen("management")))
+    assert await get(store, f"healthchecks/node/{context['node']}") == (200, {"status": "ok"})
+
+
+async def test_connection_has_the_platform_of_its_client(store):
+    with connect(store):
+        _, connections = await get(store, "connections")
+    (properties,) = (each["client_properties"] for each in connections if each["protocol"] == "AMQP 0-9-1")
+    assert properties["platform"] == f"Python {platform.python_version()}"

@@ -358,6 +358,7 @@ class AmqpConnection(ClientProtocol):
         status.protocol = "AMQP 0-9-1"
         status.name = self._handshake.name
         status.client = self._handshake.client
+        status.platform = self._handshake.platform
         status.published = self._link.published
         status.delivered = self._link.delivered
         status.blocked = self._blocked

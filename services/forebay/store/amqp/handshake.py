@@ -45,7 +45,7 @@ class Handshake:
         self.expected: Method | None = Method.CONNECTION_START_OK
         """None once the connection is open."""
         self.channel_max = self.heartbeat = 0
-        self.name = self.client = ""
+        self.name = self.client = self.platform = ""
         self._link = link
         self._broker = broker
 
@@ -66,8 +66,8 @@ class Handshake:
 
     async def _log_in(self, properties: dict[str, Any], mechanism: str, response: bytes) -> None:
         link = self._link
-        product, release, self.name = (
-            str(properties.get(key) or "")[:255] for key in ("product", "version", "connection_name")
+        product, release, self.name, self.platform = (
+            str(properties.get(key) or "")[:255] for key in ("product", "version", "connection_name", "platform")
         )
         self.client = f"{product} {release}".strip()
         if isinstance(capabilities := properties.get("capabilities"), dict):

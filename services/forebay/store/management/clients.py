@@ -131,5 +131,5 @@ def _describe(connection: Connection) -> Json:
         "channels": status.channels,
         "connected_at": status.since.ToMilliseconds(),
         "user_provided_name": status.name,
-        "client_properties": {"connection_name": status.name, "product": status.client},
+        "client_properties": {"connection_name": status.name, "product": status.client, "platform": status.platform},
     }

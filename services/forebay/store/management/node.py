@@ -89,6 +89,15 @@ def describe_listeners(node: Node) -> list[Json]:
     ]
 
 
+def describe_contexts(node: Node) -> list[Json]:
+    """Describe the listener of this API as a web application. RabbitMQ states its port as a string."""
+    return [
+        {"node": NODE, "description": "Forebay Management", "path": "/", "port": str(each.address.port)}
+        for each in node.listeners()
+        if each.name == "management"
+    ]
+
+
 def _protocol(listener: OpenListener) -> str:
     if listener.name == "management":
         return "https" if listener.expires else "http"

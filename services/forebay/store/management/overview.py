@@ -7,7 +7,7 @@ from forebay.api.v1alpha1.store import VirtualHostLimits
 from forebay.runtime.errors import NotFoundError
 from forebay.store.broker.broker import Broker
 from forebay.store.management.clients import ClientReports
-from forebay.store.management.node import NODE, Node, describe_listeners
+from forebay.store.management.node import NODE, Node, describe_contexts, describe_listeners
 from forebay.store.management.queues import QueueReports
 from forebay.store.management.rates import total_stats
 from forebay.store.management.routes import Json, Request, Route
@@ -60,10 +60,12 @@ class Overview:
         return {
             **PRODUCT,
             "rabbitmq_version": RABBITMQ_VERSION,
+            "management_version": RABBITMQ_VERSION,
             "disable_stats": False,
             "cluster_name": self._store,
             "node": NODE,
             "listeners": describe_listeners(self._node),
+            "contexts": describe_contexts(self._node),
             "queue_totals": _totals(queues),
             "message_stats": total_stats([each["message_stats"] for each in queues]),
             "object_totals": {

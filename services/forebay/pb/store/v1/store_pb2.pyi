@@ -1216,7 +1216,7 @@ class ListConnectionsResponse(_message.Message):
     def __init__(self, connections: _Optional[_Iterable[_Union[ConnectionStatus, _Mapping]]] = ..., next_offset: _Optional[int] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class ConnectionStatus(_message.Message):
-    __slots__ = ("protocol", "peer", "user", "virtual_host", "name", "client", "tls", "since", "channels", "consumers", "unacked", "published", "delivered", "blocked", "device", "id", "second_password")
+    __slots__ = ("protocol", "peer", "user", "virtual_host", "name", "client", "tls", "since", "channels", "consumers", "unacked", "published", "delivered", "blocked", "device", "id", "second_password", "platform")
     PROTOCOL_FIELD_NUMBER: _ClassVar[int]
     PEER_FIELD_NUMBER: _ClassVar[int]
     USER_FIELD_NUMBER: _ClassVar[int]
@@ -1234,6 +1234,7 @@ class ConnectionStatus(_message.Message):
     DEVICE_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     SECOND_PASSWORD_FIELD_NUMBER: _ClassVar[int]
+    PLATFORM_FIELD_NUMBER: _ClassVar[int]
     protocol: str
     peer: str
     user: str
@@ -1251,7 +1252,8 @@ class ConnectionStatus(_message.Message):
     device: str
     id: str
     second_password: bool
-    def __init__(self, protocol: _Optional[str] = ..., peer: _Optional[str] = ..., user: _Optional[str] = ..., virtual_host: _Optional[str] = ..., name: _Optional[str] = ..., client: _Optional[str] = ..., tls: _Optional[bool] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., channels: _Optional[int] = ..., consumers: _Optional[int] = ..., unacked: _Optional[int] = ..., published: _Optional[int] = ..., delivered: _Optional[int] = ..., blocked: _Optional[str] = ..., device: _Optional[str] = ..., id: _Optional[str] = ..., second_password: _Optional[bool] = ...) -> None: ...
+    platform: str
+    def __init__(self, protocol: _Optional[str] = ..., peer: _Optional[str] = ..., user: _Optional[str] = ..., virtual_host: _Optional[str] = ..., name: _Optional[str] = ..., client: _Optional[str] = ..., tls: _Optional[bool] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., channels: _Optional[int] = ..., consumers: _Optional[int] = ..., unacked: _Optional[int] = ..., published: _Optional[int] = ..., delivered: _Optional[int] = ..., blocked: _Optional[str] = ..., device: _Optional[str] = ..., id: _Optional[str] = ..., second_password: _Optional[bool] = ..., platform: _Optional[str] = ...) -> None: ...
 
 class CloseConnectionsRequest(_message.Message):
     __slots__ = ("connection", "user", "reason")
