@@ -167,6 +167,59 @@ async def test_channel_stopped_during_an_outfeed_outage_loses_no_article(
     assert set(peer.articles) == set(ids(articles))
 
 
+@pytest.mark.inn
+@pytest.mark.parametrize("reads", [True, False], ids=["channel reads", "pipe is full"])
+async def test_restart_of_innd_during_an_outage_loses_no_article(channels, inn, inn_sender, peer, outfeed, reads):
+    # Long site names make few articles exceed the pipes.
+    sites = "".join(f"{'s' * 100}{number}:test.*:Tm:forebay!\n" for number in range(30))
+    newsfeeds = "ME:::\nforebay!:!*:{flags}:{script}\n" + sites
+    articles = list(synthetic(300, 500))
+    batch = inn.directory / "spool/outgoing/forebay!"
+    options = "--grace", "0.2", "--batch", str(batch)
+    await channels.feed("Tx,Wnm*", newsfeeds)
+    async with channels.started(*options) as process:
+        await outfeed.stop()
+        inn_sender.spool(articles[:1])
+        await inn_sender.innxmit(inn.port)
+        await eventually(lambda: channels.journal_lines() == 1)
+        if not reads:
+            process.send_signal(signal.SIGSTOP)
+        inn_sender.spool(articles[1:])
+        await inn_sender.innxmit(inn.port)
+        await eventually(lambda: not reads or channels.journal_lines() == 300)
+        await inn.stop()
+        assert batch.exists() != reads
+        if not reads:
+            process.send_signal(signal.SIGCONT)
+        assert await asyncio.wait_for(process.wait(), 60) == 1
+    await outfeed.start()
+    await inn.start()
+    channels.fifo.unlink()
+    await channels.feed("Tx,Wnm*", newsfeeds)
+    async with channels.started(*options):
+        await eventually(lambda: has_received(peer, 300))
+    assert not list(batch.parent.glob("forebay!*"))
+
+
+@pytest.mark.inn
+async def test_reload_feeds_an_old_batch_file_and_its_cut_line_is_reported(channels, inn, inn_sender, peer, outfeed):
+    inn_sender.spool(synthetic(3, 500))
+    await inn_sender.innxmit(inn.port)
+    stored = [each.decode() for each in inn.stored()]
+    tokens = [(await inn.call("has", inn.directory, each)).strip() for each in stored]
+    batch = inn.directory / "spool/outgoing/forebay!"
+    batch.write_text("".join(f"{token} {name} east\n" for token, name in zip(tokens, stored, strict=True))[10:])
+    await channels.feed("Tx,Wnm*")
+    async with channels.started("--batch", str(batch)) as process:
+        warning = (await asyncio.wait_for(process.stderr.readline(), 60)).decode()
+        assert "was cut" in warning
+        assert stored[0] in warning
+        await eventually(lambda: has_received(peer, 2))
+    words = ["forebay", "channel", "--address", outfeed.address]
+    assert (await run_command(words, os.environ | channels.environment, f"{tokens[0]}\n".encode())).status == 0
+    await eventually(lambda: has_received(peer, 3))
+
+
 async def test_channel_offers_article_files_by_path_and_reports_missing_ones(outfeed, peer, tmp_path):
     outfeed.peer("east", peer.port)
     await outfeed.start()

@@ -7,13 +7,15 @@ from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack
 from itertools import chain
 from pathlib import Path
-from typing import NamedTuple, Protocol
+from typing import NamedTuple
 
 import structlog
 
 from forebay.cli.blocking_input import STANDARD_INPUT, read_input
+from forebay.cli.channel.batch_files import BatchFiles
 from forebay.cli.channel.journal import Journal
-from forebay.cli.channel.lines import ArticleRef, Instruction, is_instruction, read_line
+from forebay.cli.channel.journaled_input import JournaledInput
+from forebay.cli.channel.lines import ArticleRef, Instruction, LineSource, is_instruction, read_line
 from forebay.cli.channel.news_spool import MAX_FILE_BYTES, NewsSpool
 from forebay.cli.channel.standard_input import StandardInput
 from forebay.cli.errors import IncompleteError, InputError
@@ -29,7 +31,7 @@ READ_BATCH = 100
 IGNORED_INSTRUCTIONS = frozenset({"newgroup", "rmgroup", "reload"})
 """Commands about groups and newsfeeds, for which a channel has no state."""
 RETRY_FOREVER = OfferSettings(retry_timeout=math.inf)
-"""While the outfeed is unavailable, input is not read, and innd spools the articles itself."""
+"""While the outfeed is unavailable, the input waits in the journal, or else in innd."""
 log = structlog.stdlib.get_logger(__name__)
 
 
@@ -39,19 +41,6 @@ class ChannelTarget(NamedTuple):
     address: str
     tls: Path | None
     grace: float
-
-
-class LineSource(Protocol):
-    """A source of input lines."""
-
-    ended: asyncio.Event
-    """Set when the input ends. Buffered lines can still be taken."""
-
-    async def take(self) -> list[str]:
-        """Wait for and return the next lines; empty at the end of the input."""
-
-    def stop(self) -> None:
-        """Stop reading input."""
 
 
 class ChannelFeeder:
@@ -65,6 +54,7 @@ class ChannelFeeder:
         journal: Journal | None = None,
         *,
         follow_sites: bool = False,
+        batches: BatchFiles | None = None,
     ) -> None:
         """With `follow_sites`, an article goes to the Peerfeeds of the sites on its line, whatever their rules say."""
         self.accepted = 0
@@ -77,8 +67,10 @@ class ChannelFeeder:
         """Number of lines that were invalid or named an oversized or unreadable article."""
         self._client = client
         self._spool = spool
-        self._lines = lines
         self._journal = journal
+        self._journaled = JournaledInput(lines, journal, batches) if journal else None
+        self._lines = self._journaled or lines
+        self._interrupted = False
         self._follow_sites = follow_sites
         self._warned_of_sites = False
         self._unread: deque[str] = deque()
@@ -95,13 +87,11 @@ class ChannelFeeder:
 
         Raises `IncompleteError` if unconfirmed lines remain (the journal, if any, keeps them), or `ServiceError`.
         """
-        if self._journal:
-            self._unread.extend(self._journal.unconfirmed())
         following = asyncio.ensure_future(self._follow(self._offering))
         ended = asyncio.ensure_future(self._lines.ended.wait())
         try:
             await asyncio.wait((following, ended), return_when=asyncio.FIRST_COMPLETED)
-            while not following.done() and await self._makes_progress(following, grace):
+            while not following.done() and (await self._makes_progress(following, grace) or self._must_stay()):
                 pass
             if following.done():
                 await following
@@ -109,11 +99,20 @@ class ChannelFeeder:
             for task in (following, ended):
                 task.cancel()
             await asyncio.gather(following, ended, return_exceptions=True)
-            self.unconfirmed = len(await self._finish_input())
+            self.unconfirmed, is_journaled = await self._finish_input()
         if self.unconfirmed:
             raise IncompleteError(
-                f"{Count(self.unconfirmed, 'article was', 'articles were')} not confirmed", self._remedy()
+                f"{Count(self.unconfirmed, 'article was', 'articles were')} not confirmed", self._remedy(is_journaled)
             )
+
+    def interrupt(self) -> None:
+        """Stop reading, and let `run` end after its grace period even if the journal cannot be written."""
+        self._interrupted = True
+        self._lines.stop()
+
+    def _must_stay(self) -> bool:
+        """Return whether an exit would lose lines, because a full disk has kept them out of the journal."""
+        return bool(self._journaled and not self._interrupted and not self._journaled.secure(self._unconfirmed()))
 
     async def _makes_progress(self, following: "asyncio.Future[None]", grace: float) -> bool:
         """Return whether a verdict arrives, or the stream ends, within `grace` seconds."""
@@ -123,21 +122,23 @@ class ChannelFeeder:
         progress.cancel()
         return bool(done)
 
-    async def _finish_input(self) -> list[str]:
+    async def _finish_input(self) -> tuple[int, bool]:
+        """Return the number of unconfirmed lines, and whether a journal has them all."""
+        if self._journaled:
+            return await self._journaled.close(self._unconfirmed())
         self._lines.stop()
         while lines := await self._lines.take():
             self._unread.extend(lines)
-        unconfirmed = self._unconfirmed()
-        if self._journal:
-            self._journal.rewrite(unconfirmed)
-        return unconfirmed
+        return len(self._unconfirmed()), False
 
     def _unconfirmed(self) -> list[str]:
         return [line for line in chain(self._sent, self._reading, self._unread) if not is_instruction(line)]
 
-    def _remedy(self) -> str:
-        if self._journal:
+    def _remedy(self, is_journaled: bool) -> str:
+        if is_journaled:
             return "They are in the journal and will be offered first at the next start."
+        if self._journal:
+            return "Some will not be offered again, because the journal cannot be written. Free disk space."
         return "They will not be offered again. Use --journal to keep unconfirmed articles."
 
     # Input
@@ -178,8 +179,6 @@ class ChannelFeeder:
             lines = await self._lines.take()
             if not lines:
                 return False
-            if self._journal:
-                self._journal.add(line for line in lines if not is_instruction(line))
             self._unread.extend(lines)
         return True
 
@@ -217,8 +216,8 @@ class ChannelFeeder:
                     self.accepted += 1
             if not self._sent:
                 self._settled.set()
-            if self._journal and self._journal.needs_compaction:
-                self._journal.rewrite(self._unconfirmed())
+            if self._journal and self._journaled and self._journal.needs_compaction:
+                self._journaled.compact(self._unconfirmed())
 
     async def _until_settled(self) -> None:
         while self._sent:
@@ -249,22 +248,26 @@ class ChannelFeeder:
             log.warning("command failed", instruction=verb, problem=error.message)
 
 
-async def run_channel(target: ChannelTarget, spool: NewsSpool, journal: Path | None, *, follow_sites: bool) -> None:
+async def run_channel(
+    target: ChannelTarget, spool: NewsSpool, journal: Path | None, *, follow_sites: bool, batch: Path | None = None
+) -> None:
     """Offer the articles named on standard input until it ends or SIGTERM arrives. Raises `IncompleteError`."""
+    batches = BatchFiles(batch) if batch else None
     async with AsyncExitStack() as stack:
         client = await stack.enter_async_context(OutfeedClient.connect(target.address, target.tls))
         signals = await stack.enter_async_context(Signals())
         kept = await stack.enter_async_context(Journal(journal)) if journal else None
         lines = StandardInput()
         lines.start()
-        stopping = asyncio.ensure_future(_stop_upon(signals, lines))
+        feeder = ChannelFeeder(client, spool, lines, kept, follow_sites=follow_sites, batches=batches)
+        stopping = asyncio.ensure_future(_stop_upon(signals, feeder))
         stack.callback(stopping.cancel)
-        await ChannelFeeder(client, spool, lines, kept, follow_sites=follow_sites).run(target.grace)
+        await feeder.run(target.grace)
 
 
-async def _stop_upon(signals: Signals, lines: StandardInput) -> None:
+async def _stop_upon(signals: Signals, feeder: ChannelFeeder) -> None:
     await signals.stop.wait()
-    lines.stop()
+    feeder.interrupt()
 
 
 async def offer_article(target: ChannelTarget) -> None:

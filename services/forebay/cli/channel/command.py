@@ -52,14 +52,23 @@ def channel(
             help="Queue the articles in innfeed's backlog directory for their peers; standard input is not read.",
         ),
     ] = None,
+    batch: Annotated[
+        Path | None,
+        typer.Option(
+            "--batch",
+            metavar="FILE",
+            dir_okay=False,
+            help="innd's batch file for this feed. At the start, its lines are moved into the journal.",
+        ),
+    ] = None,
 ) -> None:
     """Feed articles from innd to an outfeed. Replaces innfeed in a channel feed (Tc, Tx) in newsfeeds.
 
     Each line of standard input names an article by storage token or path (Wn), then its sites. Lines that
     start with ! are commands, which run once all earlier articles are confirmed: !flush applies to all peers; !flush,
     !pause (or !drop) and !resume (or !begin) followed by names apply to those peers. innd sends commands to an exploder
-    (Tx) on `ctlinnd send`, flush, drop and begin. While the outfeed is unavailable, input is not read, so innd spools
-    new articles.
+    (Tx) on `ctlinnd send`, flush, drop and begin. While the outfeed is unavailable, the input is read into the journal.
+    Without one, it is not read.
     """
     from forebay.cli.async_runner import run_call, run_loop
     from forebay.cli.channel.channel_feeder import ChannelTarget, offer_article, run_channel
@@ -71,6 +80,10 @@ def channel(
         raise InputError("--article reads no sites and no backlog", "Remove --follow-sites and --backlog.")
     if backlog and journal:
         raise InputError("--backlog needs no journal, because its files are not changed", "Remove --journal.")
+    if batch and not journal:
+        raise InputError("--batch moves the file's lines into the journal", "Add --journal.")
+    if batch and journal and batch.resolve() == journal.resolve():
+        raise InputError(f"--batch and --journal are both {batch}", "Give the journal a file of its own.")
     configure_logs("warning")
     target, spool = ChannelTarget(address, tls, grace), NewsSpool(sm, articles)
     if one:
@@ -78,4 +91,4 @@ def channel(
     elif backlog:
         run_call(take_over(target, spool, backlog))
     else:
-        run_loop(run_channel(target, spool, journal, follow_sites=follow_sites))
+        run_loop(run_channel(target, spool, journal, follow_sites=follow_sites, batch=batch))

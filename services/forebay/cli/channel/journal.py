@@ -2,35 +2,50 @@
 
 import fcntl
 import os
+import shutil
 from collections.abc import Iterable
+from contextlib import suppress
 from functools import partial
+from itertools import islice
 from pathlib import Path
 from types import TracebackType
 from typing import Self
 
+import structlog
+
 from forebay.cli.blocking_input import in_daemon_thread
 
 COMPACT_BYTES = 8 << 20
-"""Size above which the journal is rewritten with only the unconfirmed lines."""
+"""Size of the lines read, above which the journal is rewritten with only the unconfirmed lines."""
+READ_BYTES = 1 << 16
+WRITE_LINES = 1000
+
+log = structlog.stdlib.get_logger(__name__)
 
 
 class Journal:
-    """A locked journal file. A second channel waits until the first exits.
+    """A locked file, which is read as a queue. A second channel waits until the first exits.
 
     Entries survive a process crash but not a machine crash, which would also lose the pipe from innd.
     """
 
     def __init__(self, path: Path) -> None:
-        self._path = path
+        self.path = path
+        self.added = 0
+        """Number of lines so far, including those of the previous run. Some of those may have been confirmed."""
+        self.taken = 0
+        """Number of lines that `read` has returned."""
         self._lock = -1
         self._file = -1
+        self._offset = 0
+        self._compacted_offset = 0
 
     async def __aenter__(self) -> Self:
         """Lock and open the journal. Raises `OSError`."""
-        lock = self._path.with_name(f"{self._path.name}.lock")
-        self._lock = os.open(lock, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o640)
+        self._lock = os.open(self.beside("lock"), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o640)
         await in_daemon_thread(partial(fcntl.flock, self._lock, fcntl.LOCK_EX))
         self._open()
+        self._count_lines()
         return self
 
     async def __aexit__(
@@ -39,33 +54,96 @@ class Journal:
         os.close(self._file)
         os.close(self._lock)
 
+    def beside(self, suffix: str) -> Path:
+        """Return the path of a file that belongs to the journal."""
+        return self.path.with_name(f"{self.path.name}.{suffix}")
+
+    @property
+    def unread(self) -> int:
+        """Number of lines that `read` has not returned."""
+        return self.added - self.taken
+
     @property
     def needs_compaction(self) -> bool:
-        """Whether the journal should be rewritten."""
-        return os.fstat(self._file).st_size > COMPACT_BYTES
+        """Whether a rewrite is due. It copies the unread lines, so it waits until it frees as much as that."""
+        return self._offset - self._compacted_offset > max(COMPACT_BYTES, self._size - self._offset)
 
-    def unconfirmed(self) -> list[str]:
-        """Return the lines left by the previous run. Some may already have been confirmed."""
-        text = self._path.read_bytes().decode("utf-8", "surrogateescape")
-        # An unterminated last line was truncated by a machine crash.
-        return text.split("\n")[:-1]
+    def read(self, limit: int) -> list[str]:
+        """Return up to `limit` of the next lines. They stay in the file until `rewrite`. Raises `OSError`."""
+        with open(self._file, "rb", closefd=False) as file:
+            file.seek(self._offset)
+            lines = file.readlines(READ_BYTES)[:limit]
+        self._offset += sum(map(len, lines))
+        self.taken += len(lines)
+        return [line[:-1].decode("utf-8", "surrogateescape") for line in lines]
 
     def add(self, lines: Iterable[str]) -> None:
-        """Append lines. Raises `OSError`."""
-        rest = memoryview(_encoded(lines))
-        while rest:  # a nearly full disk may write only a part
-            rest = rest[os.write(self._file, rest) :]
+        """Append lines. Raises `OSError`, and then has appended none."""
+        size = self._size
+        remaining = iter(lines)
+        count = 0
+        try:
+            while some := list(islice(remaining, WRITE_LINES)):
+                rest = memoryview(_encoded(some))
+                while rest:  # a nearly full disk may write only a part
+                    rest = rest[os.write(self._file, rest) :]
+                count += len(some)
+        except OSError:
+            os.ftruncate(self._file, size)
+            raise
+        self.added += count
+
+    def sync(self) -> None:
+        """Make the lines durable. Raises `OSError`."""
+        os.fsync(self._file)
 
     def rewrite(self, lines: Iterable[str]) -> None:
-        """Replace the journal's content atomically. Raises `OSError`, leaving it unchanged."""
-        new = self._path.with_name(f"{self._path.name}.new")
-        new.write_bytes(_encoded(lines))
-        new.replace(self._path)
+        """Atomically replace the lines that have been read. Raises `OSError`, leaving the journal unchanged."""
+        head = _encoded(lines)
+        self._compacted_offset = self._offset  # A failure is not repeated after every verdict.
+        if head or self.unread:
+            self._replace(head)
+        else:
+            os.ftruncate(self._file, 0)  # This also works on a full disk.
+        self._offset = len(head)
+        self._compacted_offset = 0
+
+    def _replace(self, head: bytes) -> None:
+        new = self.beside("new")
+        try:
+            with new.open("wb") as target, open(self._file, "rb", closefd=False) as source:
+                target.write(head)
+                source.seek(self._offset)
+                shutil.copyfileobj(source, target)
+                target.flush()
+                os.fsync(target.fileno())
+            new.replace(self.path)
+        except OSError:
+            with suppress(OSError):
+                new.unlink()
+            raise
         os.close(self._file)
         self._open()
 
+    @property
+    def _size(self) -> int:
+        return os.fstat(self._file).st_size
+
     def _open(self) -> None:
-        self._file = os.open(self._path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o640)
+        self._file = os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o640)
+
+    def _count_lines(self) -> None:
+        """Count the lines, and remove the rest of one that a crash has cut, so that the next is not joined to it."""
+        at = end = 0
+        while data := os.pread(self._file, READ_BYTES, at):
+            if count := data.count(b"\n"):
+                self.added += count
+                end = at + data.rindex(b"\n") + 1
+            at += len(data)
+        if end < at:
+            rest = os.pread(self._file, 1000, end).decode("utf-8", "replace")
+            log.warning("skipping a line of the journal that was cut", line=rest)
+            os.ftruncate(self._file, end)
 
 
 def _encoded(lines: Iterable[str]) -> bytes:

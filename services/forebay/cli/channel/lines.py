@@ -1,11 +1,32 @@
 """Parses the lines that innd writes to a channel: article references and commands."""
 
+import asyncio
 import re
 from dataclasses import dataclass
+from typing import Protocol
 
 INSTRUCTION = "!"
 MAX_LINE_BYTES = 1 << 20
 _TOKEN = re.compile(r"@[0-9A-Fa-f]{36}@")
+
+
+class LineSource(Protocol):
+    """A source of input lines."""
+
+    ended: asyncio.Event
+    """Set when the input ends. Buffered lines can still be taken."""
+
+    async def take(self) -> list[str]:
+        """Wait for and return the next lines; empty at the end of the input."""
+
+    def stop(self) -> None:
+        """Stop reading input."""
+
+
+class UnendedLine(str):
+    """The last line of an input, if it has no line break. innd may have cut it when it closed the pipe."""
+
+    __slots__ = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -49,6 +70,11 @@ def is_instruction(line: str) -> bool:
     return line.lstrip().startswith(INSTRUCTION)
 
 
+def starts_with_token(line: str) -> bool:
+    """Return whether a line begins with a whole storage token."""
+    return bool(_TOKEN.match(line))
+
+
 def read_line(line: str) -> ArticleRef | Instruction:
     """Parse a line. Raises `ValueError` if it is neither a command nor an article reference.
 
@@ -63,5 +89,6 @@ def read_line(line: str) -> ArticleRef | Instruction:
         return Instruction(words[0].lstrip(INSTRUCTION).lower(), tuple(words[1:]))
     token = next((word for word in words if _TOKEN.fullmatch(word)), "")
     if not token and "/" not in words[0]:
-        raise ValueError(f"{line.strip()!r:.100} has no storage token or path: add the flag Wn to the newsfeeds entry")
+        remedy = "unless the line was cut, add the flag Wn to the newsfeeds entry"
+        raise ValueError(f"{line.strip()!r:.300} has no storage token or path: {remedy}")
     return ArticleRef(token or words[0], line)

@@ -6,7 +6,7 @@ import threading
 from collections import deque
 from contextlib import suppress
 
-from forebay.cli.channel.lines import MAX_LINE_BYTES
+from forebay.cli.channel.lines import MAX_LINE_BYTES, UnendedLine
 
 READ_BYTES = 1 << 16
 READ_AHEAD = 4
@@ -54,7 +54,7 @@ class StandardInput:
 
     def _last(self) -> list[str]:
         rest, self._rest = self._rest, b""
-        return [_text(rest)] if rest.strip() else []
+        return [UnendedLine(_text(rest))] if rest.strip() else []
 
     def _follow(self) -> None:
         # RuntimeError means that the event loop has closed.

@@ -42,7 +42,7 @@ class FakeInput:
     stop = end
 
     async def take(self):
-        return await self.queue.get()
+        return [] if self.ended.is_set() and self.queue.empty() else await self.queue.get()
 
 
 class FakeOutfeedClient:

@@ -1,0 +1,155 @@
+"""Passes the input through the journal, so that innd can go on writing however long the outfeed is unavailable."""
+
+import asyncio
+from collections import deque
+from collections.abc import Sequence
+from contextlib import suppress
+
+import structlog
+
+from forebay.cli.channel.batch_files import BatchFiles, report_cut
+from forebay.cli.channel.journal import Journal
+from forebay.cli.channel.lines import LineSource, UnendedLine, is_instruction
+
+RETRY_SECONDS = 1.0
+"""Time between attempts to write to a full disk."""
+BATCH_RETRY_SECONDS = 30.0
+MAX_INSTRUCTIONS = 10_000
+"""Commands that may wait in memory. Beyond them, the input is not read."""
+
+log = structlog.stdlib.get_logger(__name__)
+
+
+class JournaledInput:
+    """A `LineSource`. While the journal cannot be written, the input is read only as fast as its lines are taken."""
+
+    def __init__(self, source: LineSource, journal: Journal, batches: BatchFiles | None = None) -> None:
+        self.ended = source.ended
+        self._source = source
+        self._journal = journal
+        self._batches = batches
+        self._instructions: deque[tuple[int, str]] = deque()
+        """Each with the number of the journal's lines that precede it."""
+        self._unwritten: list[str] = []
+        self._has_bypassed = False
+        """Whether unconfirmed lines may have been taken that the journal lacks."""
+        self._is_failing = False
+        self._added = asyncio.Event()
+        self._taken = asyncio.Event()
+        self._tasks = [asyncio.ensure_future(self._move_batches()), asyncio.ensure_future(self._follow())]
+        self._following = self._tasks[-1]
+        self._following.add_done_callback(lambda _: self._added.set())
+
+    async def take(self) -> list[str]:
+        """See `LineSource`. Raises `OSError`."""
+        while not (lines := self._next()):
+            if self._following.done():
+                self._following.result()
+                break
+            self._added.clear()
+            await self._added.wait()
+        self._taken.set()
+        return lines
+
+    def _next(self) -> list[str]:
+        journal = self._journal
+        limit = self._instructions[0][0] - journal.taken if self._instructions else journal.unread
+        if limit:
+            return journal.read(limit)
+        if self._instructions:
+            return [self._instructions.popleft()[1]]
+        lines = self._unwritten
+        self._unwritten = []
+        self._has_bypassed |= bool(lines)
+        return lines
+
+    def stop(self) -> None:
+        """See `LineSource`."""
+        self._source.stop()
+
+    def compact(self, unconfirmed: Sequence[str]) -> bool:
+        """Keep only these of the lines that have been taken, and return whether that has succeeded."""
+        try:
+            self._journal.rewrite(unconfirmed)
+        except OSError as error:
+            self._warn(error)
+            return False
+        self._has_bypassed = False
+        return True
+
+    def secure(self, unconfirmed: Sequence[str]) -> bool:
+        """Return whether the journal has the whole input and these lines, after an attempt to add them."""
+        return self._following.done() and (not self._has_bypassed or self.compact(unconfirmed))
+
+    async def close(self, unconfirmed: Sequence[str]) -> tuple[int, bool]:
+        """Save the rest of the input. Returns the number of unconfirmed lines, and whether the journal has them all."""
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+        self._source.stop()
+        while lines := await self._source.take():
+            self._unwritten += self._without_cut(lines)
+        self._unwritten = [line for line in self._unwritten if not is_instruction(line)]
+        self._instructions.clear()
+        self.compact(unconfirmed)
+        self._write()
+        count = len(unconfirmed) + self._journal.unread + len(self._unwritten)
+        return count, not (self._has_bypassed or self._unwritten)
+
+    async def _follow(self) -> None:
+        while lines := await self._source.take():
+            self._unwritten = self._without_cut(lines)
+            while not self._write():
+                self._added.set()
+                self._taken.clear()
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(RETRY_SECONDS):
+                        await self._taken.wait()
+            self._added.set()
+
+    def _without_cut(self, lines: list[str]) -> list[str]:
+        if isinstance(last := lines[-1], UnendedLine):
+            with suppress(OSError):
+                if self._batches and self._batches.keep_cut(self._journal, last):
+                    return lines[:-1]
+            report_cut(last)
+        return lines
+
+    def _write(self) -> bool:
+        """Append the unwritten lines to the journal, and return whether none are left."""
+        if not self._unwritten:
+            return True
+        if len(self._instructions) >= MAX_INSTRUCTIONS:
+            return False
+        position = self._journal.added
+        try:
+            self._journal.add(line for line in self._unwritten if not is_instruction(line))
+        except OSError as error:
+            self._warn(error)
+            return False
+        for line in self._unwritten:
+            if is_instruction(line):
+                self._instructions.append((position, line))
+            else:
+                position += 1
+        self._unwritten = []
+        self._is_failing = False
+        return True
+
+    def _warn(self, error: OSError) -> None:
+        if not self._is_failing:
+            self._is_failing = True
+            message = "cannot write the journal, so the input waits for the outfeed: free disk space"
+            log.warning(message, path=str(self._journal.path), problem=error.strerror)
+
+    async def _move_batches(self) -> None:
+        while self._batches:
+            try:
+                self._batches.move_into(self._journal)
+            except OSError as error:
+                log.warning("cannot move innd's batch file into the journal; will retry", problem=str(error))
+            else:
+                return
+            finally:
+                self._added.set()
+            await asyncio.sleep(BATCH_RETRY_SECONDS)
