@@ -18,7 +18,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, Self
 
 from forebay.runtime.errors import ForebayError
-from forebay.util.cancellation import clean_up, undo_if_cancelled
+from forebay.util.cancellation import clean_up, open_in_thread
 
 HOST = "127.0.0.1"
 START_SECONDS = 120.0
@@ -79,10 +79,10 @@ class TemporaryStore:
             self._directory = None
 
     async def __aenter__(self) -> Self:
-        return await undo_if_cancelled(asyncio.to_thread(self.__enter__), self.__aexit__)
+        return await open_in_thread(self.__enter__, self.__exit__)
 
     async def __aexit__(self, *_: object) -> None:
-        await clean_up(asyncio.to_thread(self.__exit__))
+        await clean_up(asyncio.get_running_loop().run_in_executor(None, self.__exit__))
 
     @property
     def address(self) -> str:

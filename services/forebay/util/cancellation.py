@@ -6,6 +6,7 @@ of its own.
 
 import asyncio
 import sys
+import threading
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AbstractContextManager, asynccontextmanager, nullcontext, suppress
 from math import inf
@@ -91,6 +92,30 @@ async def undo_if_cancelled(
 async def _undo_after(task: Awaitable[object], undo: Callable[[], Awaitable[object]]) -> None:
     await task
     await undo()
+
+
+async def open_in_thread(work: Callable[[], T], undo: Callable[[], object]) -> T:
+    """Like `undo_if_cancelled`, for blocking functions. `undo` needs no task, so it runs even if the loop closes."""
+    has_finished = threading.Event()
+
+    def run_work() -> T:
+        try:
+            return work()
+        finally:
+            has_finished.set()
+
+    def run_undo() -> None:
+        has_finished.wait()
+        undo()
+
+    loop = asyncio.get_running_loop()
+    working = detach(loop.run_in_executor(None, run_work))
+    try:
+        await asyncio.wait([working])
+    except asyncio.CancelledError:
+        detach(loop.run_in_executor(None, run_undo))
+        raise
+    return working.result()
 
 
 def without_repeated_cancellation() -> AbstractContextManager[object]:

@@ -10,6 +10,7 @@ import pytest
 from forebay.client.bridge import ZenohSettings
 from forebay.client.bridge.zenoh_session import ZenohSession
 from forebay.client.router import RegistrationError
+from forebay.testing import TemporaryStore
 from integration.cancellation.rows import router, store
 from integration.cancellation.rows.store import message
 from support.common.eventually import eventually
@@ -128,3 +129,27 @@ async def test_cancelled_close_of_a_store_client_does_not_wait_for_a_frozen_stor
         finally:
             world.server.thaw()
         await eventually(lambda: client._route.channel._closed)
+
+
+def test_cancelled_start_of_a_temporary_store_is_undone_although_the_loop_closes(monkeypatch):
+    server, started = TemporaryStore(), []
+    is_starting, may_finish = threading.Event(), threading.Event()
+
+    def is_ready(*_):
+        started.append((server._process, server._path()))
+        is_starting.set()
+        return may_finish.wait()
+
+    async def cancel_start():
+        starting = asyncio.create_task(server.__aenter__())
+        await asyncio.to_thread(is_starting.wait)
+        starting.cancel()
+        await asyncio.wait([starting])
+        may_finish.set()
+
+    monkeypatch.setattr(server, "_is_ready", is_ready)
+    with asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner:
+        runner.run(cancel_start())
+    [(process, directory)] = started
+    assert process.returncode is not None
+    assert not directory.exists()
