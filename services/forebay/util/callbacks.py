@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Coroutine
 from inspect import isawaitable
+from types import AsyncGeneratorType, GeneratorType
 from typing import Any
 
 
@@ -40,3 +41,16 @@ def refuse_awaitable(name: str, result: object, remedy: str) -> None:
     if needs_await(result):
         discard(result)
         raise TypeError(f"{name} returned a {type(result).__name__}, which cannot be awaited: {remedy}")
+
+
+def is_generator_call(result: object) -> bool:
+    """Return whether a result is that of a generator function, whose body runs only if it is iterated."""
+    if isinstance(result, GeneratorType):
+        return result.gi_code.co_name != "<genexpr>" and not isawaitable(result)
+    return isinstance(result, AsyncGeneratorType)
+
+
+def refuse_generator(name: str, result: object) -> None:
+    """Raise `TypeError` if a callback has returned a generator where nothing iterates over it."""
+    if is_generator_call(result):
+        raise TypeError(f"{name} returned a generator, which is never run: remove `yield` from the function")

@@ -75,6 +75,35 @@ async def test_router_confirms_only_what_a_wrapped_handler_has_handled(process, 
         await sender.send_confirmed(name, "charge")
 
 
+def generator(*_):
+    yield
+
+
+async def async_generator(*_):
+    yield
+
+
+@pytest.mark.parametrize(("on_error", "failure"), [("reject", DroppedError), ("stop", OutcomeUnknownError)])
+async def test_router_confirms_nothing_for_a_generator(process, caplog, on_error, failure):
+    sender = await process.thread("sender")
+    for number, handler in enumerate([generator, async_generator, in_async_wrapper(generator)]):
+        caplog.clear()
+        await process.thread(f"lazy{number}", handler, on_error=on_error)
+        with pytest.raises(failure):
+            await sender.send_confirmed(f"lazy{number}", "charge")
+        assert "TypeError: the handler returned a generator, which is never run: remove `yield`" in caplog.text
+    await process.thread("expression", lambda _, message: (each for each in message.body))
+    await sender.send_confirmed("expression", "charge")
+
+
+@pytest.mark.parametrize("handler", [in_lambda(generator), in_lambda(async_generator), in_async_wrapper(generator)])
+async def test_worker_acknowledges_nothing_for_a_generator(shared_store, broker, caplog, handler):
+    broker.publish_many([make_message("limited", b"17")] * 5)
+    async with Store.connect(shared_store.address) as store, store.worker("limited", handler, prefetch=5):
+        await eventually(lambda: broker.queue("failed").status.ready == 5)
+    assert "remove `yield`" in caplog.text
+
+
 @FORMS
 async def test_router_awaits_on_event(process, wrap):
     events = []

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from contextvars import copy_context
 
 from forebay.client.store.delivery import Delivery
+from forebay.util.callbacks import is_generator_call
 
 SERIES_SECONDS = 0.005
 """Time after which a thread takes no further job, and those that it has finished are acknowledged."""
@@ -43,7 +44,7 @@ class JobSeries:
         context = copy_context()
         while True:
             result = context.copy().run(self._handler, self.job)
-            needs_loop = self.job._replies or (result is not None and inspect.isawaitable(result))
+            needs_loop = self.job._replies or (result is not None and _is_unfinished(result))
             if needs_loop or self._timer is None or (following := self._take()) is None:
                 return result
             self._finished.append(self.job)
@@ -58,3 +59,7 @@ class JobSeries:
             except IndexError:  # The other thread has taken it.
                 return
             job._complete()
+
+
+def _is_unfinished(result: object) -> bool:
+    return inspect.isawaitable(result) or is_generator_call(result)

@@ -26,7 +26,7 @@ from forebay.client.store.handler_threads import HandlerThreads
 from forebay.client.store.job_series import JobSeries
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.grpc.cancellation import is_cancelled
-from forebay.util.callbacks import awaited
+from forebay.util.callbacks import awaited, refuse_generator
 from forebay.util.cancellation import without_repeated_cancellation
 from forebay.util.library_log import LibraryLogger
 
@@ -284,7 +284,7 @@ class Worker:
         else:
             result = self._handler(series.job)
         if result is not None:
-            await awaited(result)
+            refuse_generator("the handler", await awaited(result))
         replies, series.job._replies = series.job._replies, None
         if replies and self._send_reply and not (self._abandoned and is_cancelled()):
             try:

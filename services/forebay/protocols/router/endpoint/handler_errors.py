@@ -1,13 +1,18 @@
 """Wraps a handler so that an exception rejects one message instead of ending the thread."""
 
 import asyncio
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable
 from typing import Literal, TypeAlias, cast
 
-from forebay.protocols.router.endpoint.handlers import BlockingHandler, BlockingThread, Handler, call_blocking
+from forebay.protocols.router.endpoint.handlers import (
+    BlockingHandler,
+    BlockingThread,
+    Handler,
+    call_blocking,
+    finish_call,
+)
 from forebay.protocols.router.endpoint.thread import Thread
 from forebay.protocols.router.message import Message
-from forebay.util.callbacks import awaited
 from forebay.util.library_log import LibraryLogger
 
 OnError: TypeAlias = Literal["stop", "reject"]
@@ -50,8 +55,8 @@ def rejecting(handler: Handler, failures: FailureLog) -> Handler:
         # Before Python 3.13, a TaskGroup whose task fails leaves a cancellation request behind, so only new ones count.
         cancellations = task.cancelling()
         try:
-            if (result := await handler(thread, message)) is not None and isinstance(result, Coroutine):
-                await awaited(result)
+            if (result := await handler(thread, message)) is not None:
+                await finish_call(result)
         except (Exception, asyncio.CancelledError) as error:
             if isinstance(error, asyncio.CancelledError) and task.cancelling() > cancellations:
                 raise

@@ -18,7 +18,7 @@ from forebay.protocols.router.events import Event
 from forebay.protocols.router.flags import NOTIFY_DROP, REQUEST
 from forebay.protocols.router.message import Fields, Marker, Message
 from forebay.protocols.router.skal import DEFAULT_TTL
-from forebay.util.callbacks import awaited, refuse_awaitable
+from forebay.util.callbacks import awaited, refuse_awaitable, refuse_generator
 from forebay.util.library_log import LibraryLogger
 
 R = TypeVar("R")
@@ -307,8 +307,8 @@ async def _take_turn(thread: Thread, handler: Handler, unawaited: _UnawaitedRepl
             thread.drop_expired(message)
         else:
             try:
-                if (result := await handler(thread, message)) is not None and isinstance(result, Coroutine):
-                    await awaited(result)
+                if (result := await handler(thread, message)) is not None:
+                    await finish_call(result)
             except NotARequestError as error:
                 unawaited.record(message, error)
             except BaseException:
@@ -318,6 +318,13 @@ async def _take_turn(thread: Thread, handler: Handler, unawaited: _UnawaitedRepl
                 thread.ack(message)
         if monotonic() > end:
             return
+
+
+async def finish_call(result: object) -> None:
+    """Run the coroutine that an async wrapper has returned. Raises `TypeError` for a generator."""
+    if isinstance(result, Coroutine):
+        result = await awaited(result)
+    refuse_generator("the handler", result)
 
 
 async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEvent | None) -> None:
@@ -345,6 +352,7 @@ def call_blocking(handler: BlockingHandler, thread: BlockingThread, message: Mes
     """Call a plain handler. A coroutine that it returns cannot run, because a `BlockingThread` would block the loop."""
     if (result := handler(thread, message)) is not None:
         refuse_awaitable("the plain handler", result, _WRAPPER_REMEDY)
+        refuse_generator("the handler", result)
 
 
 def _take_blocking_turn(thread: Thread, facade: BlockingThread, handler: BlockingHandler) -> None:
