@@ -11,6 +11,8 @@ if TYPE_CHECKING:
     from forebay.client.counts import PublishCounts as PublishCounts
     from forebay.client.counts import PublishTally as PublishTally
     from forebay.client.counts import Tally as Tally
+    from forebay.client.error_groups import ALL_ERRORS as ALL_ERRORS
+    from forebay.client.error_groups import TIMEOUT_ERRORS as TIMEOUT_ERRORS
     from forebay.client.errors import ArticleTooLargeError as ArticleTooLargeError
     from forebay.client.errors import ClientError as ClientError
     from forebay.client.errors import ClosedError as ClosedError
@@ -72,6 +74,7 @@ else:
         "forebay.client.announcer": ["AnnouncerClient"],
         "forebay.client.config": ["ConfigClient"],
         "forebay.client.counts": ["OfferCounts", "PublishCounts", "PublishTally", "Tally"],
+        "forebay.client.error_groups": ["ALL_ERRORS", "TIMEOUT_ERRORS"],
         "forebay.client.errors": [
             "ArticleTooLargeError",
             "ClientError",

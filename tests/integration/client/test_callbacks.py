@@ -98,10 +98,10 @@ async def test_router_confirms_nothing_for_a_generator(process, caplog, on_error
 
 @pytest.mark.parametrize("handler", [in_lambda(generator), in_lambda(async_generator), in_async_wrapper(generator)])
 async def test_worker_acknowledges_nothing_for_a_generator(shared_store, broker, caplog, handler):
-    broker.publish_many([make_message("limited", b"17")] * 5)
-    async with Store.connect(shared_store.address) as store, store.worker("limited", handler, prefetch=5):
-        await eventually(lambda: broker.queue("failed").status.ready == 5)
-    assert "remove `yield`" in caplog.text
+    broker.publish_many([make_message("jobs", b"17")] * 5)
+    async with Store.connect(shared_store.address) as store, store.worker("jobs", handler, prefetch=5):
+        await eventually(lambda: caplog.text.count("TypeError: the handler returned a generator") >= 5)
+    assert broker.purge("jobs") == 5
 
 
 @FORMS

@@ -115,6 +115,16 @@ class Attachment:
         """Number of successful attaches; greater than 1 after a reconnect."""
         return self._stream.attachments
 
+    @property
+    def attached(self) -> bool:
+        """Whether it is attached to the node at present. This is false while it reconnects."""
+        return self._stream.is_attached
+
+    @property
+    def ended(self) -> asyncio.Future[None]:
+        """Completes when the attachment has closed, or with the error for which it has given up reconnecting."""
+        return self._stream.end_signal.future()
+
     def events(self) -> AsyncIterator[pb.DeclarationEvent]:
         """Iterate over refusals and conflicts of declarations. Beyond 1,000 unread ones, it skips some and logs that.
 

@@ -17,6 +17,7 @@ from forebay.client.retrying import RETRYABLE_CODES, StreamRetry
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.runtime import BackoffSettings, ServiceError, SystemClock, from_rpc_error
+from forebay.runtime.ending import EndSignal
 from forebay.runtime.grpc.cancellation import cancellable, failed, raise_if_interrupted
 from forebay.util.library_log import LibraryLogger
 
@@ -82,6 +83,7 @@ class AttachmentStream:
         """Called with `StreamAges.hint` after the declarations have been repeated."""
         self.on_event: Callable[[pb.DeclarationEvent], None] = lambda _: None
         """Called when an event arrives, whether or not the application reads it."""
+        self.end_signal = EndSignal()
         self._stub = stub
         self._program = program
         self._retrying = StreamRetry("attaching", BACKOFF, retry_timeout, SystemClock(), channel_of(stub))
@@ -96,8 +98,14 @@ class AttachmentStream:
         self._error: Exception | None = None
         self._running: asyncio.Task[None] | None = None
 
+    @property
+    def is_attached(self) -> bool:
+        """Whether the node has the attachment and its declarations at present."""
+        return self._attached.is_set() and self._error is None
+
     async def begin(self) -> None:
         """Attach and stay attached. Raises `ServiceError` if the service is unavailable."""
+        self.end_signal.future()  # Another thread could not create it.
         try:
             with service_errors(channel_of(self._stub)):
                 await self._attach()
@@ -173,7 +181,7 @@ class AttachmentStream:
                     for each in self.declarations.values():
                         each.lost()
                     await self._reattach(error)
-        except ServiceError as error:
+        except (ServiceError, ClosedError) as error:
             self._fail(error)
 
     async def _attach(self) -> None:
@@ -241,6 +249,7 @@ class AttachmentStream:
 
     def _fail(self, error: Exception) -> None:
         self._error = self._error or error
+        self.end_signal.set(None if isinstance(error, ClosedError) else error)
         for each in self.declarations.values():
             each.fail(error)
         self._attached.set()

@@ -25,6 +25,7 @@ from forebay.client.store.delivery import Delivery, ThreadSafeDelivery
 from forebay.client.store.handler_threads import HandlerThreads
 from forebay.client.store.job_series import JobSeries
 from forebay.pb.store.v1 import store_pb2 as pb
+from forebay.runtime.ending import EndSignal
 from forebay.runtime.grpc.cancellation import is_cancelled
 from forebay.util.callbacks import awaited, refuse_generator
 from forebay.util.cancellation import without_repeated_cancellation
@@ -89,9 +90,16 @@ class Worker:
         self._earlier_cancellations = 0
         """Before Python 3.13, a `TaskGroup` that fails leaves a cancellation request on its task."""
         self._ended = False
+        self._end_signal = EndSignal()
         self._background: asyncio.Task[None]
 
+    @property
+    def ended(self) -> asyncio.Future[None]:
+        """Completes when the worker has ended, with its error if it has failed. A health check tests `done()`."""
+        return self._end_signal.future()
+
     async def __aenter__(self) -> Self:
+        self._end_signal.future()  # Another thread could not create it.
         self._background = asyncio.get_running_loop().create_task(self._run_logged(), name="worker")
         return self
 
@@ -115,6 +123,16 @@ class Worker:
         self._inbox = Inbox(self._loop)
         self._running = asyncio.current_task()
         self._earlier_cancellations = self._running.cancelling() if self._running else 0
+        self._end_signal.future()
+        try:
+            await self._consume()
+        except Exception as error:
+            self._end_signal.set(error)
+            raise
+        finally:
+            self._end_signal.set()
+
+    async def _consume(self) -> None:
         async with self._consumer:
             try:
                 await self._work()

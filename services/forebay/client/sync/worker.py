@@ -13,6 +13,7 @@ from typing import Self
 from forebay.client.errors import ClientError, ClosedError
 from forebay.client.store.worker import Worker
 from forebay.client.sync.background import LOOP, SIGNAL_POLL_SECONDS
+from forebay.client.sync.end_future import EndFuture
 from forebay.client.sync.program_end import ProgramEnd
 from forebay.runtime.ending import HANDOVER_SECONDS, hand_over, log_unfinished, until
 from forebay.util.library_log import LibraryLogger
@@ -41,9 +42,15 @@ class SyncWorker:
         """Take ownership of a worker that has not been started."""
         self._worker = worker
         self._ended: Future[BaseException | None] | None = None
+        self._end_future = EndFuture()
         self._is_closing = False
         self._deadline = 0.0
         """When the present wait of an ending program is over."""
+
+    @property
+    def ended(self) -> Future[None]:
+        """Completes when the worker has ended, with its error if it has failed. A health check tests `done()`."""
+        return self._end_future
 
     def __enter__(self) -> Self:
         self.start()
@@ -137,7 +144,9 @@ class SyncWorker:
             await self._worker.run()
         except (Exception, SystemExit, KeyboardInterrupt) as error:  # noqa: BLE001 `close` raises it
             log.error("the worker has failed", problem=repr(error))
+            self._end_future.complete(error)
             return error
+        self._end_future.complete(None)
         return None
 
 

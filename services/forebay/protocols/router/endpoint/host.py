@@ -37,7 +37,7 @@ from forebay.protocols.router.skal import ALARM_THREAD_CRASHED, DROP_SHUTDOWN, O
 from forebay.protocols.router.thread_queue import QueueLimits
 from forebay.runtime import Clock, ServiceError
 from forebay.runtime.ending import hand_over, is_successful, log_unfinished, until
-from forebay.runtime.errors import ArgumentError
+from forebay.runtime.errors import ArgumentError, ClosedError
 from forebay.util.cancellation import clean_up
 from forebay.util.library_log import LibraryLogger
 
@@ -253,12 +253,15 @@ class BaseProcess:
         Raises:
             ArgumentError: `on_error` is invalid.
             BadNameError: The name is invalid.
+            ClosedError: The process has not been opened.
             RegistrationError: The name is in use or not allowed, or the domain is full.
             ThreadEndedError: The process has ended.
         """
         check_name("thread", name)
         if on_error not in get_args(OnError):
             raise ArgumentError("on_error", f"is {on_error!r}: use 'reject' or 'stop'")
+        if not hasattr(self, "_running"):
+            raise ClosedError(f"process {self.name} is not open: use it within `async with`")
         if self._running.done():
             raise ThreadEndedError(f"process {self.name} has ended and cannot start threads")
         if name in self.threads:

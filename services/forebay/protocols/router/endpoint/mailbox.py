@@ -50,6 +50,7 @@ from forebay.protocols.router.skal import (
 )
 from forebay.protocols.router.thread_queue import QueueLimits, ThreadQueue
 from forebay.runtime import Clock
+from forebay.runtime.ending import EndSignal
 
 MAX_REASON_LENGTH = 200
 """Characters to which the reason for a rejection is truncated."""
@@ -122,8 +123,8 @@ class Mailbox(ABC):
         """Set while a handler runs."""
         self.interrupted: Message | None = None
         """The message whose handler raised an exception or was cancelled."""
-        self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        """Completes when the thread has ended, with the handler's exception if it raised one."""
+        self._end_signal = EndSignal()
+        self._end_signal.future()  # Another OS thread could not create it.
         self._process = process
         self._upstreams: dict[Message, Upstream] = {}
         """For the queued messages that it has accepted while finishing."""
@@ -273,6 +274,11 @@ class Mailbox(ABC):
         """Leave a load-balanced message that is no longer queued to another member. Internal."""
         self.settlements.settle(message, _ENDING)
 
+    @property
+    def ended(self) -> asyncio.Future[None]:
+        """Completes when the thread has ended, with the handler's exception if it raised one."""
+        return self._end_signal.future()
+
     def close(self, error: BaseException | None) -> None:
         """Mark the thread as ended, and release everything that waits for it. Internal."""
         self.advance(ENDED)
@@ -280,11 +286,7 @@ class Mailbox(ABC):
         self.release()
         self.gate.close()
         self._requests.close(self.name)
-        if error is None:
-            self.ended.set_result(None)
-        else:
-            self.ended.set_exception(error)
-            self.ended.exception()  # mark it as retrieved, because calling `wait` is optional
+        self._end_signal.set(error)
 
     # Messages.
 

@@ -1,0 +1,81 @@
+"""Workers and attachments report their end as a thread does. The conduit node is a fake."""
+
+import asyncio
+
+import pytest
+
+from forebay.client import ClosedError, NotFoundError, Store, UnavailableError
+from forebay.client.conduitservice import Attachment
+from forebay.client.router import Process
+from integration.cancellation.rows import router
+from support.common.eventually import eventually
+from unit.client.conduitservice.fake_node import FakeNode
+from unit.client.conduitservice.test_attachment_stream import SHUTDOWN_ERROR
+
+pytestmark = pytest.mark.quick
+
+
+async def test_worker_ends_with_its_error(shared_store):
+    async with Store.connect(shared_store.address) as store:
+        worker = await store.worker("absent", print).__aenter__()
+        with pytest.raises(NotFoundError):
+            await worker.ended
+        with pytest.raises(NotFoundError):
+            await worker.__aexit__(None, None, None)
+
+
+async def test_timeout_around_ended_does_not_end_a_worker(shared_store, broker):
+    async with Store.connect(shared_store.address) as store, store.worker("jobs", print) as worker:
+        with pytest.raises(TimeoutError):
+            async with asyncio.timeout(0):
+                await worker.ended
+        assert not await asyncio.to_thread(worker.ended.done)
+    assert worker.ended.result() is None
+
+
+def test_blocking_worker_reports_its_end(broker):
+    with broker.worker("jobs", print) as worker:
+        assert not worker.ended.cancel()
+        assert not worker.ended.done()
+    assert worker.ended.result(0) is None
+    failing = broker.worker("absent", print)
+    failing.start()
+    assert isinstance(failing.ended.exception(), NotFoundError)
+
+
+async def test_attachment_outlasts_a_reconnect_and_ends_with_its_block():
+    node = FakeNode()
+    attachment = Attachment(node, "test")
+    assert not attachment.attached
+    async with attachment:
+        node.attaches[-1].send(SHUTDOWN_ERROR)
+        await eventually(lambda: not attachment.attached, every=0)
+        await eventually(lambda: attachment.attached)
+        assert not attachment.ended.done()
+    assert (attachment.ended.result(), attachment.attached) == (None, False)
+
+
+async def test_attachment_that_gives_up_ends_with_the_error():
+    node = FakeNode()
+    async with Attachment(node, "test", retry_timeout=0) as attachment:
+        node.attaches[-1].send(SHUTDOWN_ERROR)
+        with pytest.raises(UnavailableError):
+            await attachment.ended
+        assert not attachment.attached
+
+
+async def test_process_that_was_never_opened_says_so():
+    process = Process.connect("127.0.0.1:1", "shop")
+    with pytest.raises(ClosedError, match="process shop is not open: use it within `async with`"):
+        await process.thread("billing")
+
+
+async def test_timeout_around_ended_does_not_end_a_thread(tmp_path):
+    async with router.world(tmp_path) as world:
+        thread = await world.process.thread("billing")
+        with pytest.raises(TimeoutError):
+            async with asyncio.timeout(0):
+                await thread.ended
+        assert not thread.ended.done()
+        await thread.end()
+        assert thread.ended.result() is None
