@@ -23,7 +23,7 @@ async def hand_over(work: Awaitable[object], seconds: float = HANDOVER_SECONDS) 
 
 
 class EndSignal:
-    """Provides the future `ended` of a worker, a thread or an attachment. It may be created before the event loop runs."""
+    """Provides the future `ended` of a worker, a thread or an attachment. It needs no running loop."""
 
     def __init__(self) -> None:
         self._future: asyncio.Future[None] | None = None
