@@ -1,5 +1,7 @@
-"""A real, temporary Store for the tests of an application. `forebay.testing.plugin` offers it as a pytest fixture."""
+"""Real, temporary services for the tests of an application. `forebay.testing.plugin` offers them as pytest fixtures."""
 
-from forebay.testing.temporary_store import StoreStartError, TemporaryStore
+from forebay.testing.errors import StartError, StoreStartError
+from forebay.testing.temporary_services import TemporaryServices
+from forebay.testing.temporary_store import TemporaryStore
 
-__all__ = ["StoreStartError", "TemporaryStore"]
+__all__ = ["StartError", "StoreStartError", "TemporaryServices", "TemporaryStore"]

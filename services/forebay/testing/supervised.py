@@ -4,11 +4,12 @@ import os
 import threading
 
 from forebay.cli.main import app
+from forebay.util.termination import exit_now
 
 
 def _exit_at_end_of_input() -> None:
     os.read(0, 1)
-    os._exit(1)
+    exit_now(1)  # It also stops an embedded Valkey.
 
 
 if __name__ == "__main__":

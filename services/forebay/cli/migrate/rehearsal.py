@@ -41,6 +41,6 @@ class RehearsalStore(TemporaryStore):
         stated = self._store.get("spec") or {}
         spec = {field: stated[field] for field in COPIED_FIELDS if field in stated}
         spec["mqtt"] = {key: value for key, value in (spec.get("mqtt") or {}).items() if key not in LISTENER_FIELDS}
-        spec["listeners"] = {name: {"port": self._port(name)} for name in ("grpc", "health", "mqtt")}
+        spec["listeners"] = {name: {} for name in ("grpc", "health", "mqtt")}
         logins = [each for each in self._manifests if each["kind"] in ("StoreUser", "Secret")]
         return [self._store | {"spec": DEFAULT_SPEC | spec}, *logins]

@@ -1,0 +1,165 @@
+"""The blocking clients of all five services, against the services of `TemporaryServices`."""
+
+import inspect
+import pickle
+import subprocess
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from queue import SimpleQueue
+
+import pytest
+
+from forebay.client import TIMEOUT_ERRORS, ClosedError, DeadlineExceededError, Outcome
+from forebay.client.conduitservice import Publisher
+from forebay.client.router import Dropped, NoReplyError, QueueLimits, RegistrationError
+from forebay.client.sync import SyncConduitClient, SyncProcess, SyncPublisher
+from forebay.pb.announcer.v1.announcer_pb2 import ClientAnnounce
+from forebay.testing import TemporaryServices
+from support.common.ports import free_port
+from support.outfeed.articles import compose_article
+
+pytestmark = pytest.mark.quick
+
+
+@pytest.fixture(scope="module")
+def services():
+    with TemporaryServices() as running:
+        yield running
+
+
+def echo(thread, message):
+    thread.reply(message, "echo", message.body)
+
+
+def test_announces_are_answered_and_listed(services):
+    announcer = services.announcer()
+    [answer] = announcer.announce([ClientAnnounce(info_hash=bytes(20), peer_id=b"p" * 20, ip="192.0.2.1", port=6881)])
+    assert not answer.failure
+    assert list(announcer.swarms()) == announcer.scrape(bytes(20))
+    assert announcer.forwarders() == []
+
+
+def test_each_of_many_threads_gets_the_verdict_on_its_own_article(services):
+    outfeed = services.outfeed()
+    articles = [compose_article(f"thread-{number}").content if number % 2 else b"invalid" for number in range(16)]
+    with ThreadPoolExecutor(8) as pool:
+        verdicts = list(pool.map(lambda article: outfeed.offer([article]), articles))
+    found = [(each.first, each.count, each.outcome == Outcome.OUTCOME_REJECTED) for [each] in verdicts]
+    assert found == [(0, 1, True), (0, 1, False)] * 8
+
+
+def test_threads_share_a_publisher_and_closing_ends_a_subscription(services):
+    samples = [b"%02d" % number for number in range(20)]
+    with ThreadPoolExecutor(8) as pool:
+        with SyncConduitClient.from_secret(services.secret("ConduitNode")) as client:
+            attachment = client.attach("test")
+            subscription, publisher = attachment.subscribe("/plant/**"), attachment.publisher("/plant/oven")
+            assert subscription.receive(0) is None
+            assert set(pool.map(lambda sample: publisher.deliver([sample]), samples)) == {1}
+            received = []
+            while len(received) < len(samples):
+                received += subscription.receive().samples
+            assert sorted(received) == samples
+            rest = pool.submit(list, subscription)
+            assert attachment.attached
+        assert rest.result() == []
+    assert attachment.ended.result() is None
+    with pytest.raises(ClosedError):
+        publisher.publish([b"late"])
+
+
+def test_delivery_without_a_subscriber_ends_at_the_timeout(services):
+    with SyncConduitClient(services.address_of("ConduitNode"), timeout=None) as client, client.attach() as attachment:
+        publisher = attachment.publisher("/nobody")
+        client._timeout = 0.05
+        with pytest.raises(TIMEOUT_ERRORS):
+            publisher.deliver([b"17"])
+        client._timeout = None
+        assert (publisher.publish([b"18"]).accepted, publisher.unmatched) == (1, 1)
+
+
+def test_durable_subscription_keeps_what_was_not_acknowledged(services):
+    client = services.conduit()
+    client.create_subscription("kept", "/kept")
+    client.attach().publisher("/kept").deliver([b"a", b"b"], durable=True)
+    with client.consume("kept") as consumer:
+        consumer.ack(consumer.receive(), 1)
+        consumer.stop()
+        assert list(consumer) == []
+    assert client.delete_subscription("kept") == 1
+
+
+def test_threads_share_a_router_thread_for_requests(services):
+    server = services.router().thread("echo", echo)
+    with SyncProcess.from_secret(services.secret("Router"), name="shop") as process, ThreadPoolExecutor(8) as pool:
+        assert not process.attached
+        shop = process.thread("shop")
+        bodies = [b"%d" % number for number in range(20)]
+        assert list(pool.map(lambda body: shop.request("echo", "ping", body).body, bodies)) == bodies
+        with pytest.raises(NoReplyError):
+            shop.request("shop", "ping", timeout=0.01)
+        with pytest.raises(RegistrationError):
+            process.thread("echo")
+        assert process.attached
+    assert shop.ended.result() is None
+    assert not server.ended.done()
+    with pytest.raises(ClosedError):
+        process.thread("late")
+
+
+def test_on_event_may_block_and_call_its_thread(services):
+    events = SimpleQueue()
+
+    def on_event(thread, event):
+        thread.join("mourners")
+        events.put(event)
+
+    process = services.router()
+    sender = process.thread("reporter", on_event=on_event)
+    process.thread("refuser", lambda thread, message: thread.reject(message), manual_ack=True)
+    sender.send("refuser", "charge")
+    assert isinstance(events.get(), Dropped)
+
+
+def test_send_waits_for_a_full_recipient_and_sends_nothing_at_its_timeout(services):
+    may_work, handled = threading.Event(), []
+    with SyncProcess(services.address_of("Router"), "flood") as process:
+        process.thread("slow", lambda *_: handled.append(may_work.wait()), queue=QueueLimits(high=2, low=1))
+        sender, sent = process.thread("flood"), 0
+        while not sender._target.gate.paused:
+            sender.send("slow", "work")
+            sent += 1
+        process._timeout = 0.05
+        with pytest.raises(DeadlineExceededError, match="check that the recipient is working"):
+            sender.send("slow", "work")
+        may_work.set()
+    assert len(handled) == sent
+
+
+@pytest.mark.slow
+def test_program_that_never_closes_its_process_hands_over_its_messages(services):
+    received = SimpleQueue()
+    services.router().thread("sink", lambda _, message: received.put(message.body))
+    program = f"""
+from forebay.client.sync import SyncProcess
+script = SyncProcess({services.address_of("Router")!r}, "script").thread("script")
+for number in range(100):
+    script.send("sink", "number", b"%d" % number)
+"""
+    assert subprocess.run([sys.executable, "-c", program], capture_output=True, check=True).stderr == b""
+    assert [int(received.get()) for _ in range(100)] == list(range(100))
+
+
+def test_process_without_a_router_names_its_address_and_closes():
+    address = f"127.0.0.1:{free_port()}"
+    with pickle.loads(pickle.dumps(SyncProcess(address, "shop", timeout=0.05))) as process:  # noqa: S301
+        with pytest.raises(DeadlineExceededError, match=address):
+            process.thread("shop")
+        with pytest.raises(TypeError, match="use a plain function"):
+            process.thread("shop", Publisher.close)
+
+
+def test_blocking_method_has_the_signature_and_help_of_the_asyncio_one():
+    assert inspect.signature(SyncPublisher.deliver) == inspect.signature(Publisher.deliver)
+    assert SyncPublisher.deliver.__doc__ == Publisher.deliver.__doc__
