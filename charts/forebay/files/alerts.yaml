@@ -256,7 +256,7 @@ groups:
             `forebay outfeed dead-letters` lists them with the peer's replies. Once the peer is fixed, `forebay outfeed
             replay` queues them again.
       - alert: ForebayArticlesDropped
-        expr: increase(forebay_outfeed_dropped_total[1h]) > 0
+        expr: increase(forebay_outfeed_dropped_total{reason!="withdrawn"}[1h]) > 0
         labels:
           severity: warning
         annotations:

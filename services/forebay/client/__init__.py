@@ -42,11 +42,13 @@ if TYPE_CHECKING:
     from forebay.client.store.publisher import Publisher as Publisher
     from forebay.client.store.worker import Worker as Worker
     from forebay.client.worker_program import run_worker as run_worker
+    from forebay.pb.outfeed.v1.outfeed_pb2 import ArticleState as ArticleState
     from forebay.pb.outfeed.v1.outfeed_pb2 import DeadLetter as DeadLetter
     from forebay.pb.outfeed.v1.outfeed_pb2 import Outcome as Outcome
     from forebay.pb.outfeed.v1.outfeed_pb2 import PeerState as PeerState
     from forebay.pb.outfeed.v1.outfeed_pb2 import PeerStatus as PeerStatus
     from forebay.pb.outfeed.v1.outfeed_pb2 import Verdict as Verdict
+    from forebay.pb.outfeed.v1.outfeed_pb2 import Withdrawal as Withdrawal
     from forebay.pb.store.v1.store_pb2 import Message as Message
     from forebay.pb.store.v1.store_pb2 import QueueState as QueueState
     from forebay.pb.store.v1.store_pb2 import QueueStatus as QueueStatus
@@ -100,7 +102,15 @@ else:
         "forebay.client.store.publisher": ["Publisher"],
         "forebay.client.store.worker": ["Worker"],
         "forebay.client.worker_program": ["run_worker"],
-        "forebay.pb.outfeed.v1.outfeed_pb2": ["DeadLetter", "Outcome", "PeerState", "PeerStatus", "Verdict"],
+        "forebay.pb.outfeed.v1.outfeed_pb2": [
+            "ArticleState",
+            "DeadLetter",
+            "Outcome",
+            "PeerState",
+            "PeerStatus",
+            "Verdict",
+            "Withdrawal",
+        ],
         "forebay.pb.store.v1.store_pb2": ["Message", "QueueState", "QueueStatus"],
         "forebay.runtime.backoff": ["BackoffSettings"],
         "forebay.runtime.errors": [

@@ -68,6 +68,11 @@ class SegmentBits:
             ordinal >= 0 and peer in self.peers and bool(self._bits[self._byte_offset(peer, ordinal)] >> (peer & 7) & 1)
         )
 
+    def is_needed(self, slot: int) -> bool:
+        """Return whether any peer still needs the article."""
+        ordinal = self._ordinal(slot)
+        return ordinal >= 0 and any(self._bits[ordinal * self.width : (ordinal + 1) * self.width])
+
     def holds_all(self, peer: int, slots: list[int]) -> bool:
         """Return whether the peer still needs all of the articles."""
         if peer not in self.peers:

@@ -20,6 +20,7 @@ from forebay.msgstore.reclaimer import Reclaimer
 from forebay.msgstore.reserve import Reserve
 from forebay.outfeed.body_cache import BodyCache
 from forebay.outfeed.incoming.history import History
+from forebay.outfeed.log.article_finder import ArticleFinder
 from forebay.outfeed.log.feed_log import FeedLog, FeedLogSettings
 from forebay.outfeed.log.outcome_files import DIRECTORY as OUTCOMES
 from forebay.outfeed.log.outcome_files import OutcomeLogSettings
@@ -49,6 +50,7 @@ class ArticleStorage:
     bodies: BodyCache
     reserve: Reserve
     reclaimer: Reclaimer
+    finder: ArticleFinder
 
     @classmethod
     async def open(cls, directory: Path, log_limit: int, remember: timedelta, clock: Clock) -> "ArticleStorage":
@@ -75,7 +77,8 @@ class ArticleStorage:
             feedlog = FeedLog.open(feed, FeedLogSettings(limit=log_limit), damage, fault, store)
             on_error.callback(feedlog.abandon)
             reserve.adjust(store.size_bytes)
-            missing = store.recount(feedlog.references())
+            finder = ArticleFinder(feedlog)
+            missing = store.recount(feedlog.references(finder.index.add))
             history = History.open(directory / HISTORY, remember)
             if history.dirty:
                 history.rebuild(feedlog.articles())
@@ -88,7 +91,7 @@ class ArticleStorage:
             "article storage opened", articles=store.stats.messages, missing=len(missing), damage=list(feedlog.damage)
         )
         reclaimer = Reclaimer(disk, [store], IndexUsage(), reserve)
-        return cls(directory, store, feedlog, history, outcomes, BodyCache(store), reserve, reclaimer)
+        return cls(directory, store, feedlog, history, outcomes, BodyCache(store), reserve, reclaimer, finder)
 
     @property
     def fault(self) -> DiskFault:

@@ -158,6 +158,7 @@ class OutfeedService(SpillingService[Outfeed, Selection]):
             self._tasks.spawn("record of losses", self._recorder.run)
         # Not earlier: an article offered before the peers exist would be recorded as wanted by nobody.
         self._servicer.masterfeed, self._servicer.peers = components.masterfeed, components.peers
+        self._servicer.components = components
         if problem := await self._listen(components, spec, selection):
             found["Outfeed", self._identity[1]] = [FieldViolation("spec.listeners.nntp", problem)]
         self._applied = outfeed
@@ -238,6 +239,7 @@ class OutfeedService(SpillingService[Outfeed, Selection]):
             await components.peers.poll()
             fan_out_head = components.masterfeed.fan_out.head
             await components.peers.flush()
+            await components.storage.finder.maintain(components.storage.store.stats.messages)
             if self._applied and self._applied.spec.storage.when_full is DiskFullPolicy.DROP_OLDEST:
                 await components.peers.make_room()
             if polls % MAINTENANCE_POLLS == 0:

@@ -4,10 +4,11 @@ import asyncio
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from itertools import groupby
 from operator import attrgetter
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import grpc
 
+from forebay.outfeed import withdrawal
 from forebay.outfeed.errors import IntakeFullError
 from forebay.outfeed.incoming.intake import IntakeResult, Verdict
 from forebay.outfeed.masterfeed import Masterfeed, Recipients
@@ -33,6 +34,9 @@ from forebay.runtime.grpc.response_size import (
 )
 from forebay.runtime.monitoring.audit import record_action
 
+if TYPE_CHECKING:
+    from forebay.outfeed.components import OutfeedComponents
+
 T = TypeVar("T")
 Context = grpc.aio.ServicerContext[Any, Any]
 
@@ -57,6 +61,7 @@ class OutfeedServicer(OutfeedServiceServicer):
         self.masterfeed: Masterfeed | None = None
         """None until the service is configured."""
         self.peers: PeerManager | None = None
+        self.components: OutfeedComponents | None = None
         self._clock = clock
         self._stopping = asyncio.Event()
 
@@ -168,6 +173,16 @@ class OutfeedServicer(OutfeedServiceServicer):
         # After a crash, the audit would otherwise take the articles for lost, and send them.
         await asyncio.shield(peers.flush())
         return pb.PurgeDeadLettersResponse(entries=entries)
+
+    async def Withdraw(self, request: pb.WithdrawRequest, context: Context) -> pb.WithdrawResponse:
+        """Remove articles from the backlogs and dead letters of all peers."""
+        components = _configured(self.components)
+        withdrawal.check_message_ids(request.message_ids)
+        results = await withdrawal.withdraw(components, request.message_ids)
+        waiting = {each.message_id for each in results if each.peers}
+        record_action("articles withdrawn", *current_client(), requested=len(results), waiting=len(waiting))
+        await withdrawal.record(components)
+        return pb.WithdrawResponse(withdrawals=results)
 
     async def ListRefusals(self, request: pb.ListRefusalsRequest, context: Context) -> pb.ListRefusalsResponse:
         """Return the replies with which peers declined articles."""

@@ -140,6 +140,11 @@ class PeerfeedHarness:
             self.feed.offer(tokens)
         return [token.seq for token in tokens]
 
+    def withdraw(self, seqs: list[int]) -> None:
+        """Withdraw articles, as the service does."""
+        self.feed.withdrawals.add(self.log.release(self.number, self.log.read_each(self.number, seqs)))
+        self.feed.withdrawals.settle()
+
     # The connection pool
 
     def up(self) -> None:
@@ -159,6 +164,7 @@ class PeerfeedHarness:
         tokens = self.feed.take(limit)
         for token in tokens:
             assert token.seq not in self.in_flight, f"{token.seq} was taken twice"
+            assert self.feed.needs(token.seq), f"{token.seq} was taken after its release"
             self.in_flight[token.seq] = token
         return [token.seq for token in tokens]
 

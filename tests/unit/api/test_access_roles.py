@@ -34,7 +34,7 @@ ASSIGNMENTS = {
             "sender viewer": "Explain ListPeers",
             "receiver": "ListOutcomeFiles ReadOutcomeFile ReleaseOutcomeFiles",
             "viewer": "WatchPeers ListDeadLetters ListRefusals",
-            "": "Pause Resume Flush ReplayDeadLetters PurgeDeadLetters",
+            "": "Pause Resume Flush ReplayDeadLetters PurgeDeadLetters Withdraw",
         },
     ],
     "Announcer": [

@@ -213,6 +213,25 @@ def purge_dead_letters(
     _run(views.purge_dead_letters(peer, views.DeadLetterFilter(message_ids or [], reason), address, tls, output))
 
 
+@group.command(epilog="Example: `forebay outfeed withdraw '<20260701.1@news.example>'`")
+def withdraw(
+    message_ids: Annotated[
+        list[str] | None,
+        typer.Argument(
+            metavar="[MESSAGE-ID]...",
+            help="Message-ids, including angle brackets. With - or none, one on each line of standard input.",
+        ),
+    ] = None,
+    address: AddressOption = DEFAULT_ADDRESS,
+    tls: TlsOption = None,
+    output: OutputOption = Output.TABLE,
+) -> None:
+    """Remove articles from the backlogs and dead letters of all peers, and show which were still waiting."""
+    from forebay.cli.outfeed.withdraw import withdraw_articles
+
+    _run(withdraw_articles(message_ids or ["-"], address, tls, output))
+
+
 def _run(command: Coroutine[Any, Any, None]) -> None:
     from forebay.cli.async_runner import run_call
 

@@ -245,6 +245,27 @@ class OutfeedClient(ServiceClient):
         with service_errors(self._channel):
             return (await self._stub().PurgeDeadLetters(request, timeout=TIMEOUT)).entries
 
+    async def withdraw(self, *message_ids: str) -> list[pb.Withdrawal]:
+        """Remove articles from the backlogs and dead letters of all peers. It needs an administrator's rights.
+
+        Args:
+            *message_ids: Message IDs, with angle brackets. They are sent in calls of 1,000.
+
+        Returns:
+            One result for each message ID, in the same order. Its `state` is an `ArticleState`.
+
+        Raises:
+            ServiceError: A message ID is invalid (INVALID_ARGUMENT), or a call failed. Some articles may have been
+                withdrawn, and it is safe to repeat the call.
+        """
+        check_separate("message IDs", message_ids)
+        results: list[pb.Withdrawal] = []
+        with service_errors(self._channel):
+            for first in range(0, len(message_ids), PAGE):
+                request = pb.WithdrawRequest(message_ids=message_ids[first : first + PAGE])
+                results += (await self._stub().Withdraw(request, timeout=TIMEOUT)).withdrawals
+        return results
+
     def _stub(self) -> OutfeedServiceStub:
         return OutfeedServiceStub(self._channel.get())
 

@@ -77,6 +77,10 @@ class SyncOutfeedClient(SyncClient[OutfeedClient]):
         """Delete a peer's dead letters, and return their number. See `OutfeedClient.purge_dead_letters`."""
         return self._call(lambda client: client.purge_dead_letters(peer, *message_ids, reason=reason))
 
+    def withdraw(self, *message_ids: str) -> list[pb.Withdrawal]:
+        """Remove articles from the backlogs and dead letters of all peers. See `OutfeedClient.withdraw`."""
+        return self._call(lambda client: client.withdraw(*message_ids))
+
 
 async def _offer(
     articles: list[bytes], first: int, settings: OfferSettings | None, client: OutfeedClient

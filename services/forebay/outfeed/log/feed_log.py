@@ -246,6 +246,10 @@ class FeedLog:
         """Return whether the peer still needs the article."""
         return self._ownership.holds(peer, seq)
 
+    def is_needed(self, seq: int) -> bool:
+        """Return whether any peer still needs the article."""
+        return self._ownership.is_needed(seq)
+
     def holds_all(self, peer: int, seqs: Sequence[int]) -> bool:
         """Return whether the peer still needs all of these articles."""
         return self._ownership.holds_all(peer, seqs)
@@ -268,13 +272,18 @@ class FeedLog:
 
     # Startup
 
-    def references(self) -> Iterator[tuple[bytes, int]]:
-        """Yield the key and reference count of every needed body. Reads all segments, so use it only at startup."""
+    def references(self, found: Callable[[bytes, int], None] = lambda *_: None) -> Iterator[tuple[bytes, int]]:
+        """Yield the key and reference count of every needed body. Reads all segments, so use it only at startup.
+
+        `found` is called with the key and sequence number of each.
+        """
         for number, segment in self._ownership.segments.items():
             counts = dict(segment.counts())
             for entry in self._files.read(number):
                 if count := counts.get(entry.seq & SLOT_MASK):
-                    yield message_key(entry.message_id), count
+                    key = message_key(entry.message_id)
+                    found(key, entry.seq)
+                    yield key, count
 
     def articles(self, start: int = 0) -> Iterator[tuple[bytes, int]]:
         """Yield the key and arrival time (ms) of each logged article from `start`, for rebuilding the history."""
@@ -330,6 +339,10 @@ class FeedLog:
     def read_each(self, peer: int, seqs: Iterable[int]) -> list[Token]:
         """Return the tokens of those among ascending sequence numbers that the peer needs. See `read`."""
         return self._files.tokens(self._ownership.wanted_of(peer, seqs))
+
+    def read_needed(self, seq: int) -> list[Token]:
+        """Return the token of one article, unless no peer needs it. See `read`."""
+        return self._files.tokens([(seq >> SEGMENT_BITS, [seq & SLOT_MASK])]) if self.is_needed(seq) else []
 
     def read_oldest(self, start: int, limit: int) -> tuple[list[Token], int]:
         """Like `read`, for the articles that any peer needs."""

@@ -157,6 +157,11 @@ class Ownership:
         segment = self.segments.get(seq >> SEGMENT_BITS)
         return segment is not None and segment.holds(peer, seq & SLOT_MASK)
 
+    def is_needed(self, seq: int) -> bool:
+        """Return whether any peer still needs the article."""
+        segment = self.segments.get(seq >> SEGMENT_BITS)
+        return segment is not None and segment.is_needed(seq & SLOT_MASK)
+
     def holds_all(self, peer: int, seqs: Sequence[int]) -> bool:
         """Return whether the peer still needs all of these articles."""
         segments = self.segments

@@ -11,13 +11,13 @@ While Redis is full, the peer's feed goes on:
 
 import asyncio
 from collections import deque
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Container, Iterable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 
 from forebay.outfeed.peering.parked_articles import ParkedArticles
 from forebay.outfeed.peering.peer_counters import PeerCounters
-from forebay.outfeed.peering.peer_queue import PeerQueue, pop, put_back
+from forebay.outfeed.peering.peer_queue import PeerQueue, extract, pop, put_back
 from forebay.outfeed.peering.resend_index import ResendIndex
 from forebay.outfeed.token import Token, decode_all, read_token
 from forebay.spill import (
@@ -385,13 +385,23 @@ class Backlog:
         count = choose(pending.token for pending in self._dead_letters)
         return [pending.token for pending in pop(self._dead_letters, count)]
 
+    def extract_unwritten(self, kind: Kind, seqs: Container[int]) -> list[Token]:
+        """Remove these articles from the dead letters or deferrals that wait for Redis."""
+        if kind is Kind.DEFERRED:
+            return extract(self._deferred, lambda token: token.seq in seqs)
+        return [pending.token for pending in extract(self._dead_letters, lambda pending: pending.token.seq in seqs)]
+
     def holds(self, seq: int) -> bool:
         """Return whether a token from the resend stream is in memory or in flight."""
         return self._resend_index.holds(seq)
 
     def lacks(self, seq: int) -> bool:
         """Return whether the peer needs an article that has no token in memory or in flight."""
-        return self._owner.needs(seq) and not self.holds(seq) and not self._resend_reader.only_in_log(seq)
+        return self._owner.needs(seq) and not self.in_memory(seq)
+
+    def in_memory(self, seq: int) -> bool:
+        """Return whether an article has a token in memory or in flight."""
+        return self.holds(seq) or self._resend_reader.only_in_log(seq)
 
     async def settled(self) -> None:
         """Wait until all pending writes are durable in Redis."""

@@ -25,6 +25,7 @@ async def page(peer: Peer, size: int, token: str) -> list[DeadLetter]:
         problem = "is invalid: use next_page_token from the previous page, or omit it for the first page"
         raise InvalidArgumentError(f"page_token: {problem}", violations=[FieldViolation("page_token", problem)])
     with _using_redis(peer):
+        await peer.feed.withdrawals.delete_dead_letters()
         return await peer.spool.dead_letters(size, token.encode() or None)
 
 
@@ -90,6 +91,7 @@ async def purge(peer: Peer, selection: DeadLetterFilter) -> int:
 
 
 async def _matching(peer: Peer, selection: DeadLetterFilter) -> AsyncIterator[list[DeadLetter]]:
+    await peer.feed.withdrawals.delete_dead_letters()
     after = None
     while letters := await peer.spool.dead_letters(PAGE, after):
         after = letters[-1].id

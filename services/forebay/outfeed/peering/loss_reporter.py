@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from forebay.outfeed.peering.drop_reasons import EXPIRED, PURGED
+from forebay.outfeed.peering.drop_reasons import EXPIRED, PURGED, WITHDRAWN
 from forebay.outfeed.peering.peer_counters import PeerCounters
 from forebay.runtime.monitoring.throttled_log import LogRate, ThrottledLog
 
@@ -31,6 +31,7 @@ class LossReporter:
         totals = {**self._counters.dropped, EXPIRED: self._counters.expired}
         totals.pop("duplicate", None)  # another entry remains
         totals.pop(PURGED, None)
+        totals.pop(WITHDRAWN, None)
         for reason, total in totals.items():
             if new := total - self._seen.get(reason, 0):
                 self.reasons.add(reason)

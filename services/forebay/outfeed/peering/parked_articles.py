@@ -59,6 +59,10 @@ class ParkedArticles:
             time = due(tries) if earlier_due is None else earlier_due
             heappush(self._batches, _Batch(time, tries, array("Q", sorted(seqs, reverse=True))))
 
+    def discard(self, seq: int) -> bool:
+        """Remove an article, and return whether it was parked."""
+        return self._seqs.discard(seq)
+
     def has_due(self, now: int) -> bool:
         """Return whether `take` may find something at this time."""
         return bool(self._batches) and self._batches[0].due <= now

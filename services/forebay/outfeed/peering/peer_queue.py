@@ -1,7 +1,7 @@
 """A peer's memory queue: decides which articles are sent next and which overflow to the backlog."""
 
 from collections import deque
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import TypeVar
 
 from forebay.outfeed.token import Token
@@ -77,6 +77,13 @@ def pop(queue: deque[T], limit: int) -> list[T]:
         queue.clear()
         return taken
     return [queue.popleft() for _ in range(limit)]
+
+
+def extract(queue: deque[T], is_chosen: Callable[[T], bool]) -> list[T]:
+    """Remove and return the chosen items, wherever they are in a queue."""
+    if chosen := list(filter(is_chosen, queue)):
+        queue.extend(item for item in pop(queue, len(queue)) if not is_chosen(item))
+    return chosen
 
 
 def put_back(queue: deque[T], items: Sequence[T]) -> None:

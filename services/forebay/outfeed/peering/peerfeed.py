@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 import structlog
 
 from forebay.outfeed.log.checkpoint import Checkpoint
-from forebay.outfeed.peering.drop_reasons import EXPIRED
+from forebay.outfeed.peering.drop_reasons import EXPIRED, WITHDRAWN
 from forebay.outfeed.peering.flow import DelayGate, FlowSettings, PeerContext, RateLimiter
 from forebay.outfeed.peering.parked_articles import ParkedArticles
 from forebay.outfeed.peering.peer_counters import PeerCounters, QueueOccupancy, RateMeter
@@ -27,6 +27,7 @@ from forebay.outfeed.peering.poison import PoisonDetector
 from forebay.outfeed.peering.provenance import foreign_seqs
 from forebay.outfeed.peering.reply_counter import ReplyCounter
 from forebay.outfeed.peering.trimmer import BacklogTrimmer
+from forebay.outfeed.peering.withdrawals import Withdrawals
 from forebay.outfeed.sending.feed import Bodies, OnLoaded, Outcome
 from forebay.outfeed.sending.head_feed import without_bodies
 from forebay.outfeed.token import Token
@@ -72,6 +73,7 @@ class Peerfeed:
         self.replies = ReplyCounter()
         self.occupancy = QueueOccupancy()
         self.trimmer = BacklogTrimmer(self, context.now)
+        self.withdrawals = Withdrawals(self)
         self.parked = ParkedArticles(partial(context.feedlog.read_each, number))
         self.pool: ConnectionPool
         self.backlog: Backlog
@@ -280,6 +282,7 @@ class Peerfeed:
 
     def poll(self) -> None:
         """Sample statistics, poll the pool and wake the background tasks. Call once per second."""
+        self.withdrawals.settle()
         self.rate.sample(self.counters.settled)
         self.occupancy.sample(len(self.queue.fresh), self.queue.size)
         self.pool.poll(self._waiting(), min(1.0, len(self.queue.fresh) / self.queue.size))
@@ -336,6 +339,7 @@ class Peerfeed:
 
     async def trim(self) -> None:
         """Drop the articles that exceed the size limit or must make room on the disk."""
+        await self.withdrawals.delete_dead_letters()
         await self.trimmer.trim()
 
     @property
@@ -377,7 +381,7 @@ class Peerfeed:
         # Articles from a dropped connection go first: one of them may be the cause.
         resent_first = self._flow.backlog_first or self.pool.disconnects.isolating
         while tokens := self.queue.take(limit, spilling_too=spilling_too, resent_first=resent_first):
-            if tokens := self._without_expired(tokens):
+            if tokens := self._without_expired(self._without_withdrawn(tokens)):
                 break
         self._rate_limiter.spend(len(tokens))
         self.counters.send(len(tokens))
@@ -387,6 +391,15 @@ class Peerfeed:
         """Return whether articles that Redis cannot take have to wait for those that it has."""
         has_readable = self.backlog.is_draining and self.backlog.has_unread
         return self._flow.backlog_first and (has_readable or bool(self.queue.resent))
+
+    def _without_withdrawn(self, tokens: list[Token]) -> list[Token]:
+        """Drop the withdrawn articles that have returned to the queue since the last poll."""
+        if not self.withdrawals:
+            return tokens
+        withdrawn, others = self.withdrawals.split(tokens)
+        if withdrawn:
+            self.discard(withdrawn, WITHDRAWN)
+        return others
 
     def _without_expired(self, tokens: list[Token]) -> list[Token]:
         """Expire the articles that are too old. Redis knows only when an entry was last written."""
@@ -399,13 +412,15 @@ class Peerfeed:
 
     def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:
         """Load bodies in wire form; see `Feed.load`."""
-        bodies = self._context.bodies
-        if not self._flow.headers_only:
-            return bodies.load(tokens, on_loaded)
-        loaded = bodies.load(
-            tokens, lambda read: on_loaded(read if isinstance(read, Exception) else without_bodies(read))
+        loaded = self._context.bodies.load(
+            tokens, lambda read: on_loaded(read if isinstance(read, Exception) else self._to_send(tokens, read))
         )
-        return loaded and without_bodies(loaded)
+        return loaded and self._to_send(tokens, loaded)
+
+    def _to_send(self, tokens: Sequence[Token], bodies: Bodies) -> Bodies:
+        if self.withdrawals:
+            bodies = self.withdrawals.withhold(tokens, bodies)
+        return without_bodies(bodies) if self._flow.headers_only else bodies
 
     def suspect(self, tokens: list[Token]) -> None:
         """Record articles that fail while others succeed."""
@@ -437,22 +452,35 @@ class Peerfeed:
 
     def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
         """Apply an outcome to the counters, the backlog, the feed log and the outcome log."""
+        if outcome is Outcome.MISSING and self.withdrawals:
+            tokens = self._without_withheld(tokens)
+            if not tokens:
+                return
         self._handlers[outcome](tokens, reply)
         self.replies.add(outcome, reply, len(tokens))
         if reply:
             self.counters.answers[reply[:3]] += len(tokens)
         self._context.outcomes.add(self.name, outcome.value, reply, tokens)
 
+    def _without_withheld(self, tokens: list[Token]) -> list[Token]:
+        """Drop the articles whose bodies `load` has withheld, and return those whose bodies are really missing."""
+        withheld, others = self.withdrawals.split(tokens)
+        if withheld:
+            self.counters.lose(len(withheld), WITHDRAWN)
+            self._context.outcomes.add(self.name, "dropped", WITHDRAWN, withheld)
+            self._finish(withheld)
+        return others
+
     def discard(self, tokens: list[Token], reason: str, kind: Kind = Kind.BACKLOG) -> None:
         """Drop articles that were taken from memory, or that wait only in the feed log. `kind` gives their state."""
-        self._count_dropped(kind, tokens, reason)
+        self.count_dropped(kind, tokens, reason)
         self._finish(tokens)
 
     def drop_spilled(self, kind: Kind, tokens: list[Token], reason: str) -> None:
         """Drop articles whose entries are or were in a stream of this kind."""
         foreign = foreign_seqs(self._log, self.number, tokens)
         if tokens := self._log.release(self.number, [token for token in tokens if token.seq not in foreign]):
-            self._count_dropped(kind, tokens, reason)
+            self.count_dropped(kind, tokens, reason)
 
     def drop_unreadable(self, tokens: list[Token]) -> None:
         """Drop packed articles whose records in the feed log are damaged, so that their message IDs are unknown."""
@@ -463,7 +491,8 @@ class Peerfeed:
         self.backlog.needs_audit = True
         log.error("feed log records are damaged; dropping the articles", peer=self.name, articles=len(lost))
 
-    def _count_dropped(self, kind: Kind, tokens: list[Token], reason: str) -> None:
+    def count_dropped(self, kind: Kind, tokens: list[Token], reason: str) -> None:
+        """Count articles that are released without a reply. `kind` gives their state."""
         if kind is Kind.DEFERRED:
             self.counters.recall(len(tokens))
         elif kind is Kind.DEAD:
@@ -498,6 +527,8 @@ class Peerfeed:
         self._finish(tokens)
 
     def _finish(self, tokens: list[Token]) -> None:
+        if self.withdrawals:
+            self.withdrawals.forget(tokens)
         self.mark_handed_off([token.seq for token in self.backlog.finish(tokens)])
         self._log.release(self.number, tokens)
 

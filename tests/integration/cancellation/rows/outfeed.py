@@ -50,6 +50,7 @@ async def watch(world):
 
 ROWS.single("client", OutfeedClient.explain, compose_article("explained").content)
 ROWS.single("client", OutfeedClient.explain_stored, "<absent@example.com>")
+ROWS.single("client", OutfeedClient.withdraw, "<absent@example.com>")
 for call in (
     OutfeedClient.refusals,
     OutfeedClient.peers,

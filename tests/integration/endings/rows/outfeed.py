@@ -75,5 +75,5 @@ class OfferCommand(CommandRow, OutfeedRow):
 
 
 ROWS = [Offer, BlockingOffer, OfferCommand]
-ADMINISTRATION = "peers top explain pause resume flush refusals dead-letters replay purge-dead-letters"
+ADMINISTRATION = "peers top explain pause resume flush refusals dead-letters replay purge-dead-letters withdraw"
 EXEMPT = {"it holds no articles": tuple(f"outfeed {name}" for name in ADMINISTRATION.split())}

@@ -395,5 +395,8 @@ async def test_peerfeed_loads_bodies_from_the_shared_cache(peer, monkeypatch):
     loaded = []
     bodies = type("Bodies", (), {"load": lambda self, tokens, later: loaded.append((tokens, later))})()
     monkeypatch.setattr(peer.feed, "_context", replace(peer.feed._context, bodies=bodies))
-    peer.feed.load([1], print)
-    assert loaded == [([1], print)]
+    received = []
+    assert peer.feed.load([1], received.append) is None
+    [(tokens, later)] = loaded
+    later([b"body"])
+    assert (tokens, received) == ([1], [[b"body"]])

@@ -286,3 +286,29 @@ class OwnershipMachine(RuleBasedStateMachine):
 
 OwnershipMachine.TestCase.settings = settings(max_examples=examples(40), stateful_step_count=30)
 test_each_article_has_one_owner_until_it_is_settled = OwnershipMachine.TestCase
+
+
+class WithdrawingMachine(OwnershipMachine):
+    """Also withdraws articles, wherever they are. One in flight can still get its final reply."""
+
+    @rule(step=st.integers(1, 3), turns=TURNS)
+    def withdraw(self, step: int, turns: int) -> None:
+        peer = self.peer
+        seqs = [seq for seq in peer.log.owed(peer.number) if seq < peer.front.head][::step]
+        peer.withdraw(seqs)
+        self.flush()
+        self.run(settle(turns))
+
+    def end(self, outcome: Outcome, seqs: list[int]) -> None:
+        """A withdrawn article without a body is dropped, which `note_dropped` records."""
+        withheld = [seq for seq in seqs if outcome is Outcome.MISSING and not self.peer.feed.needs(seq)]
+        self.peer.settle(outcome, withheld)
+        super().end(outcome, [seq for seq in seqs if seq not in withheld])
+
+    def flushed(self, keys: list[bytes]) -> None:
+        """A withdrawn article is released before it is counted, so the keys of one flush cannot be compared."""
+        self.unflushed = set()
+
+
+WithdrawingMachine.TestCase.settings = settings(max_examples=examples(20), stateful_step_count=30)
+test_withdrawn_articles_are_not_sent_and_are_counted_once = WithdrawingMachine.TestCase

@@ -37,6 +37,13 @@ class WaitingPlace(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     WAITING_PLACE_DEFERRED: _ClassVar[WaitingPlace]
     WAITING_PLACE_RESEND: _ClassVar[WaitingPlace]
 
+class ArticleState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = ()
+    ARTICLE_STATE_UNSPECIFIED: _ClassVar[ArticleState]
+    ARTICLE_STATE_WAITING: _ClassVar[ArticleState]
+    ARTICLE_STATE_FINISHED: _ClassVar[ArticleState]
+    ARTICLE_STATE_UNKNOWN: _ClassVar[ArticleState]
+
 class Refused(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = ()
     REFUSED_UNSPECIFIED: _ClassVar[Refused]
@@ -61,6 +68,10 @@ WAITING_PLACE_QUEUE: WaitingPlace
 WAITING_PLACE_BACKLOG: WaitingPlace
 WAITING_PLACE_DEFERRED: WaitingPlace
 WAITING_PLACE_RESEND: WaitingPlace
+ARTICLE_STATE_UNSPECIFIED: ArticleState
+ARTICLE_STATE_WAITING: ArticleState
+ARTICLE_STATE_FINISHED: ArticleState
+ARTICLE_STATE_UNKNOWN: ArticleState
 REFUSED_UNSPECIFIED: Refused
 REFUSED_UNWANTED: Refused
 REFUSED_REJECTED: Refused
@@ -440,6 +451,28 @@ class PurgeDeadLettersResponse(_message.Message):
     ENTRIES_FIELD_NUMBER: _ClassVar[int]
     entries: int
     def __init__(self, entries: _Optional[int] = ...) -> None: ...
+
+class WithdrawRequest(_message.Message):
+    __slots__ = ("message_ids",)
+    MESSAGE_IDS_FIELD_NUMBER: _ClassVar[int]
+    message_ids: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, message_ids: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class WithdrawResponse(_message.Message):
+    __slots__ = ("withdrawals",)
+    WITHDRAWALS_FIELD_NUMBER: _ClassVar[int]
+    withdrawals: _containers.RepeatedCompositeFieldContainer[Withdrawal]
+    def __init__(self, withdrawals: _Optional[_Iterable[_Union[Withdrawal, _Mapping]]] = ...) -> None: ...
+
+class Withdrawal(_message.Message):
+    __slots__ = ("message_id", "state", "peers")
+    MESSAGE_ID_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    PEERS_FIELD_NUMBER: _ClassVar[int]
+    message_id: str
+    state: ArticleState
+    peers: int
+    def __init__(self, message_id: _Optional[str] = ..., state: _Optional[_Union[ArticleState, str]] = ..., peers: _Optional[int] = ...) -> None: ...
 
 class ListRefusalsRequest(_message.Message):
     __slots__ = ("peers",)

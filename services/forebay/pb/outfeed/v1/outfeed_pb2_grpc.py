@@ -79,6 +79,11 @@ class OutfeedServiceStub:
                 request_serializer=forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.PurgeDeadLettersRequest.SerializeToString,
                 response_deserializer=forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.PurgeDeadLettersResponse.FromString,
                 _registered_method=True)
+        self.Withdraw = channel.unary_unary(
+                '/forebay.outfeed.v1.OutfeedService/Withdraw',
+                request_serializer=forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.WithdrawRequest.SerializeToString,
+                response_deserializer=forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.WithdrawResponse.FromString,
+                _registered_method=True)
 
 
 class OutfeedServiceServicer:
@@ -187,6 +192,16 @@ class OutfeedServiceServicer:
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def Withdraw(self, request, context):
+        """Removes articles from the backlogs and dead letters of all peers, including detached ones, and returns once that
+        is durable. An article that is being transmitted may still arrive. Needs no Redis. If the disk is too full to
+        record the change, it fails with RESOURCE_EXHAUSTED.
+        Repeat: safe; the articles are then no longer waiting. Deadline: the articles may have been withdrawn.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_OutfeedServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -244,6 +259,11 @@ def add_OutfeedServiceServicer_to_server(servicer, server):
                     servicer.PurgeDeadLetters,
                     request_deserializer=forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.PurgeDeadLettersRequest.FromString,
                     response_serializer=forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.PurgeDeadLettersResponse.SerializeToString,
+            ),
+            'Withdraw': grpc.unary_unary_rpc_method_handler(
+                    servicer.Withdraw,
+                    request_deserializer=forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.WithdrawRequest.FromString,
+                    response_serializer=forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.WithdrawResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -551,6 +571,33 @@ class OutfeedService:
             '/forebay.outfeed.v1.OutfeedService/PurgeDeadLetters',
             forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.PurgeDeadLettersRequest.SerializeToString,
             forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.PurgeDeadLettersResponse.FromString,
+            options,
+            channel_credentials,
+            insecure,
+            call_credentials,
+            compression,
+            wait_for_ready,
+            timeout,
+            metadata,
+            _registered_method=True)
+
+    @staticmethod
+    def Withdraw(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(
+            request,
+            target,
+            '/forebay.outfeed.v1.OutfeedService/Withdraw',
+            forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.WithdrawRequest.SerializeToString,
+            forebay_dot_outfeed_dot_v1_dot_outfeed__pb2.WithdrawResponse.FromString,
             options,
             channel_credentials,
             insecure,

@@ -1,0 +1,74 @@
+"""Withdraws articles from all peers, by clearing their bits in the feed log as a final reply does."""
+
+import asyncio
+from collections.abc import Sequence
+
+from forebay.outfeed.components import OutfeedComponents
+from forebay.outfeed.incoming.article import message_id_problem, printable_id
+from forebay.outfeed.token import message_key
+from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
+from forebay.runtime.errors import FieldViolation, InvalidArgumentError, ResourceExhaustedError
+
+MAX_MESSAGE_IDS = 1000
+BATCH = 20
+"""Articles to withdraw before yielding to the event loop."""
+RETRY_SECONDS = 5.0
+
+
+def check_message_ids(message_ids: Sequence[str]) -> None:
+    """Raise `InvalidArgumentError` unless these can be withdrawn in one call."""
+    if len(message_ids) > MAX_MESSAGE_IDS:
+        raise _invalid(f"{len(message_ids)} are over the limit of {MAX_MESSAGE_IDS}: use several calls")
+    for message_id in map(str.encode, message_ids):
+        if message_id_problem(message_id):
+            raise _invalid(f"{printable_id(message_id).decode()!r} is not a message ID: write it as <name@domain>")
+
+
+def _invalid(problem: str) -> InvalidArgumentError:
+    return InvalidArgumentError(f"message_ids: {problem}", violations=[FieldViolation("message_ids", problem)])
+
+
+async def withdraw(components: OutfeedComponents, message_ids: Sequence[str]) -> list[pb.Withdrawal]:
+    """Stop offering articles, and return the result for each. It is durable after `record`."""
+    await components.masterfeed.written()
+    await components.storage.finder.catch_up(components.masterfeed.fan_out.head)
+    distinct = list(dict.fromkeys(message_ids))
+    results: dict[str, pb.Withdrawal] = {}
+    for first in range(0, len(distinct), BATCH):
+        results |= {each: _withdraw_one(components, each) for each in distinct[first : first + BATCH]}
+        for peer in components.peers:
+            peer.feed.withdrawals.settle()
+        await asyncio.sleep(0)
+    return [results[each] for each in message_ids]
+
+
+def _withdraw_one(components: OutfeedComponents, message_id: str) -> pb.Withdrawal:
+    storage = components.storage
+    feeds = components.masterfeed.peerfeeds
+    head = components.masterfeed.fan_out.head
+    tokens = [token for token in storage.finder.find(message_id.encode()) if token.seq < head]
+    peers = 0
+    for number in storage.feedlog.peers.values():
+        if released := storage.feedlog.release(number, tokens):
+            peers += 1
+            if feed := feeds.get(number):
+                feed.withdrawals.add(released)
+    if peers:
+        state = pb.ARTICLE_STATE_WAITING
+    elif storage.history.seen(message_key(message_id.encode())):
+        state = pb.ARTICLE_STATE_FINISHED
+    else:
+        state = pb.ARTICLE_STATE_UNKNOWN
+    return pb.Withdrawal(message_id=message_id, state=state, peers=peers)
+
+
+async def record(components: OutfeedComponents) -> None:
+    """Make the withdrawals so far durable. Raises `ResourceExhaustedError`."""
+    feedlog = components.storage.feedlog
+    needed = feedlog.next_flush
+    for _ in range(2):  # On a full disk, the first flush frees the reserve.
+        await asyncio.shield(components.peers.flush())
+        if feedlog.flushed >= needed:
+            return
+    problem = "the disk is full, so a crash would undo the withdrawal: free disk space, and repeat the call"
+    raise ResourceExhaustedError(problem, reason="DISK_FULL", retry_after=RETRY_SECONDS)
