@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import Counter
 from dataclasses import dataclass, field
+from functools import partial
 from threading import Lock
 from typing import TYPE_CHECKING
 
@@ -16,6 +17,7 @@ from forebay.protocols.conduit.errors import SettingError
 from forebay.protocols.conduit.wire.authentication import (
     OWN,
     STREAM_SIZE,
+    WRONG_HASH,
     DatagramSigner,
     DatagramVerifier,
     Rejection,
@@ -82,6 +84,8 @@ class Authenticator:
         self._signer = DatagramSigner(settings.key_id, settings.keys[settings.key_id], stream)
         tolerance = int(settings.tolerance * MICROSECONDS)
         self._verifier = DatagramVerifier(dict(settings.keys), own_id, stream, tolerance, settings.max_senders)
+        self.new_verifier: Callable[[int], DatagramVerifier] = partial(DatagramVerifier, {}, own_id, stream, tolerance)
+        """Returns a verifier for `verify_with`, which tracks the given number of streams."""
 
     def sign(self, datagram: bytes, receiver: bytes) -> bytes:
         """Sign a datagram for the peer with ID `receiver`, or for any peer if that is empty."""
@@ -95,6 +99,23 @@ class Authenticator:
         with self._lock:
             opened = self._verifier.verify(datagram, now)
             if isinstance(opened, Rejection) and opened is not OWN:
+                self.refused[opened.reason] += 1
+        return opened
+
+    def sign_with(self, key_id: int, key: bytes, datagram: bytes, receiver: bytes) -> bytes:
+        """Like `sign`, with a device's key."""
+        now = self._now()
+        with self._lock:
+            return self._signer.sign(datagram, receiver, now, key_id, key)
+
+    def verify_with(self, verifier: DatagramVerifier, key: bytes, datagram: bytes) -> bytes | Rejection | None:
+        """Like `verify`, with a device's key and replay state. Return None if another key has signed the datagram."""
+        now = self._now()
+        with self._lock:
+            opened = verifier.verify(datagram, now, key)
+            if opened is WRONG_HASH:
+                return None
+            if isinstance(opened, Rejection):
                 self.refused[opened.reason] += 1
         return opened
 

@@ -12,6 +12,7 @@ if TYPE_CHECKING:
 
     from forebay.protocols.conduit.authenticator import Authenticator
     from forebay.protocols.conduit.conduits.transmit import OutgoingDatagram
+    from forebay.protocols.conduit.device import Device
     from forebay.protocols.conduit.session.peer import Peer, PeerTable
     from forebay.protocols.conduit.wire.messages import Acknowledgement
 
@@ -51,8 +52,10 @@ class DatagramDispatcher:
         self._group = group
         self._authenticator = authenticator
 
-    def addressed(self, addressed: Iterable[AddressedMessage], now: float) -> list[AddressedDatagram]:
-        """Encode session messages, one per datagram."""
+    def addressed(
+        self, addressed: Iterable[AddressedMessage], now: float, device: Device | None = None
+    ) -> list[AddressedDatagram]:
+        """Encode session messages, one per datagram. `device` is their receiver, which need not have a session."""
         found: list[AddressedDatagram] = []
         last, datagram = None, b""
         for message, to, receiver in addressed:
@@ -60,7 +63,7 @@ class DatagramDispatcher:
                 encode(out := bytearray(), message)
                 last, datagram = message, bytes(out)
             if to is not Audience.GROUP:
-                found.append(self._to(self._peers.by_address(to), to, receiver, datagram, now))
+                found.append(self._to(self._peers.by_address(to), to, receiver, datagram, now, device))
             elif self._group is not None:
                 found.append(self._to_group(datagram, now))
         return found
@@ -73,7 +76,7 @@ class DatagramDispatcher:
                 found.append(self._to_group(datagram, now, unreliable=unreliable, repeated=repeated))
             elif (peer := self._peers.at(index)) is not None:
                 peer.sent = now
-                signed = self._signed(datagram, peer.peer_id)
+                signed = self._signed(datagram, peer.peer_id, peer.device)
                 found.append(AddressedDatagram(peer.address, signed, unreliable, repeated))
         return found
 
@@ -87,11 +90,18 @@ class DatagramDispatcher:
         return found
 
     def _to(
-        self, peer: Peer | None, address: Hashable, receiver: bytes, datagram: bytes, now: float
+        self,
+        peer: Peer | None,
+        address: Hashable,
+        receiver: bytes,
+        datagram: bytes,
+        now: float,
+        device: Device | None = None,
     ) -> AddressedDatagram:
         if peer:
             peer.sent = now
-        return AddressedDatagram(address, self._signed(datagram, receiver))
+            device = device or peer.device
+        return AddressedDatagram(address, self._signed(datagram, receiver, device))
 
     def _to_group(
         self, datagram: bytes, now: float, *, unreliable: bool = False, repeated: bool = False
@@ -99,5 +109,9 @@ class DatagramDispatcher:
         self._peers.group_sent = now
         return AddressedDatagram(self._group, self._signed(datagram, b""), unreliable, repeated)
 
-    def _signed(self, datagram: bytes, receiver: bytes) -> bytes:
-        return datagram if self._authenticator is None else self._authenticator.sign(datagram, receiver)
+    def _signed(self, datagram: bytes, receiver: bytes, device: Device | None = None) -> bytes:
+        if self._authenticator is None:
+            return datagram
+        if device is None:
+            return self._authenticator.sign(datagram, receiver)
+        return self._authenticator.sign_with(device.key_id, device.key, datagram, receiver) if device.key else datagram

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from itertools import groupby
 from math import inf
+from operator import itemgetter
 from typing import TYPE_CHECKING, cast
 
 from forebay.protocols.conduit.session.peer import Peer, PeerState
@@ -34,6 +36,7 @@ from forebay.protocols.conduit.wire.messages import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterator, Sequence
 
+    from forebay.protocols.conduit.access.gate import Gate
     from forebay.protocols.conduit.authenticator import Authenticator
     from forebay.protocols.conduit.conduits.receive_manager import ReceiveManager
     from forebay.protocols.conduit.conduits.transmit_manager import TransmitManager
@@ -69,6 +72,8 @@ class DatagramReceiver:
         """Datagrams that could not be fully decoded."""
         self.unexpected = 0
         """Conduit messages from addresses without a session."""
+        self.gate: Gate | None = None
+        """Set while the node has devices. Only one thread at a time may then call `receive`."""
         self._number_bits = number_bits
         self._sessions = sessions
         self._transmission = transmission
@@ -80,9 +85,40 @@ class DatagramReceiver:
 
     def receive(self, datagrams: Sequence[tuple[bytes, Hashable]], now: float) -> Iterator[list[AddressedDatagram]]:
         """Process datagrams, each with its source, and yield the replies as they arise."""
+        if self.gate is not None:
+            return self._receive_gated(self.gate, datagrams, now)
         if self._authenticator is not None:
-            datagrams, replies = self._verify(self._authenticator, datagrams, now)
-            yield replies
+            return self._receive_signed(self._authenticator, datagrams, now)
+        return self._receive_verified(datagrams, now)
+
+    def _receive_signed(
+        self, authenticator: Authenticator, datagrams: Sequence[tuple[bytes, Hashable]], now: float
+    ) -> Iterator[list[AddressedDatagram]]:
+        authentic, replies = self._verify(authenticator, datagrams, now)
+        yield replies
+        yield from self._receive_verified(authentic, now)
+
+    def _receive_gated(
+        self, gate: Gate, datagrams: Sequence[tuple[bytes, Hashable]], now: float
+    ) -> Iterator[list[AddressedDatagram]]:
+        """Admit each sender just before its datagrams are processed, because earlier ones can open a session."""
+        verified = (gate.verify(datagram, source) for datagram, source in datagrams)
+        for (source, device), group in groupby(verified, itemgetter(0, 1)):
+            authentic: list[tuple[bytes, Hashable]] = []
+            for _, _, content in group:
+                if not isinstance(content, Rejection):
+                    authentic.append((content, source))
+                elif content is OWN and device is None:
+                    yield self._answer_own(source, now)
+                else:
+                    self._report(content, source)
+            if authentic and gate.enter(source, device):
+                self._sessions.sender = device
+                yield from self._receive_verified(authentic, now)
+
+    def _receive_verified(
+        self, datagrams: Sequence[tuple[bytes, Hashable]], now: float
+    ) -> Iterator[list[AddressedDatagram]]:
         position = 0
         while position < len(datagrams):
             datagram, source = datagrams[position]
@@ -110,14 +146,22 @@ class DatagramReceiver:
         for datagram, source in datagrams:
             verified = authenticator.verify(datagram)
             if verified is OWN:
-                with self._sessions.lock:
-                    addressed = self._sessions.on_own_datagram(source)
-                replies += self._dispatch.addressed(addressed, now)
+                replies += self._answer_own(source, now)
             elif isinstance(verified, Rejection):
                 replies += self._refuse(verified, source, now)
             else:
                 authentic.append((verified, source))
         return authentic, replies
+
+    def _answer_own(self, source: Hashable, now: float) -> list[AddressedDatagram]:
+        with self._sessions.lock:
+            addressed = self._sessions.on_own_datagram(source)
+        return self._dispatch.addressed(addressed, now)
+
+    def _report(self, refused: Rejection, source: Hashable) -> None:
+        if refused is not REPLAYED:
+            cause = f"a datagram was refused: {refused.reason}"
+            self._sessions.problems.record(ProblemKind.AUTHENTICATION, source, b"", cause)
 
     def _receive_run(
         self, previous: Data | Fragment, datagrams: Iterator[bytes], source: Hashable, now: float
@@ -166,9 +210,7 @@ class DatagramReceiver:
 
     def _refuse(self, refused: Rejection, source: Hashable, now: float) -> list[AddressedDatagram]:
         """Scout the sender of a datagram with a bad MAC: it may not know that this node restarted with a new ID."""
-        if refused is not REPLAYED:
-            cause = f"a datagram was refused: {refused.reason}"
-            self._sessions.problems.record(ProblemKind.AUTHENTICATION, source, b"", cause)
+        self._report(refused, source)
         if refused is not WRONG_HASH or now - self._scouted_at < RESCOUT_INTERVAL:
             return []
         if self._sessions.peers.by_address(source) is not None:
@@ -218,15 +260,18 @@ class DatagramReceiver:
                 self.unexpected += 1
                 with self._sessions.lock:
                     addressed = self._sessions.open_session(source, now)
-                sent += self._dispatch.addressed(addressed, now)
+                sent += self._dispatch.addressed(addressed, now, self._sessions.sender)
         return sent
 
     def _handle_session(self, message: Message, source: Hashable, now: float) -> list[AddressedDatagram]:
+        device = self._sessions.sender
+        if self.gate and not self.gate.admits(message, source, device):
+            return []
         with self._sessions.lock:
             addressed = self._answer_session(message, source, now)
         if self._sessions.peers.changed:
             self._wake()
-        return self._dispatch.addressed(addressed, now)
+        return self._dispatch.addressed(addressed, now, device)
 
     def _answer_session(self, message: Message, source: Hashable, now: float) -> list[AddressedMessage]:
         sessions = self._sessions

@@ -6,6 +6,7 @@ from collections import deque
 from math import inf
 from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.access.gate import Gate
 from forebay.protocols.conduit.authenticator import Authenticator
 from forebay.protocols.conduit.conduits.barrier import Barrier
 from forebay.protocols.conduit.conduits.item_encoder import MESSAGE_ENCODER
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.conduits.waiters import Obstacle
     from forebay.protocols.conduit.conduits.writer import ConduitWriter
     from forebay.protocols.conduit.declarations.events import DeclarationEvent
+    from forebay.protocols.conduit.device import Device
     from forebay.protocols.conduit.listener import Listener
     from forebay.protocols.conduit.session.events import PeerEvent
     from forebay.protocols.conduit.session.peer import Peer
@@ -323,6 +325,23 @@ class Node:
             raise SettingError("authentication is not enabled: specify keys when creating the node")
         self.authenticator.rotate(keys, key_id)
 
+    def admit(self, devices: Sequence[Device]) -> None:
+        """Replace the devices, and end the sessions of those that are removed or changed. Raises `SettingError`.
+
+        Call `housekeep` next, which removes those sessions.
+        """
+        receiver = self.datagram_receiver
+        if receiver.gate is None:
+            if not devices:
+                return
+            if self.authenticator is None or self.settings.group is not None:
+                raise SettingError("devices need a node that was started with keys and without multicast: restart it")
+            receiver.gate = Gate(self.sessions, self.authenticator, self.wake)
+        receiver.gate.replace(devices)
+        if not devices:
+            receiver.gate = None
+            self.sessions.sender = None
+
     def acknowledge_all(self, now: float) -> None:
         """Acknowledge everything delivered so far. Before `shutdown`, this spares the senders a false loss report."""
         for peer in self.sessions.peers:
@@ -356,6 +375,8 @@ class Node:
             peer.expire("the peer is not acknowledging messages", CloseReason.NO_RESOURCES)
             self.wake()
             return
+        if peer.device:
+            messages = self.declarations.outbound(peer, peer.device, messages)
         fitting = writer.fitting(MESSAGE_ENCODER, messages)
         self.oversized += len(messages) - len(fitting)
         writer.write(MESSAGE_ENCODER, fitting, now, large=writer.check(MESSAGE_ENCODER, fitting))
@@ -410,6 +431,9 @@ class Node:
         self.declarations.remove_peer(peer)
         self.transmission.leave(peer, now)
         self.reception.remove_peer(peer)
+        if peer.device and peer.close_reason is not None:
+            close = AddressedMessage(self.sessions.close_message(peer.close_reason), peer.address, peer.peer_id)
+            self._outbox += self._dispatch.addressed([close], now, peer.device)
 
     def suspend_peer(self, peer: Peer, now: float) -> None:
         """Stop sending to a peer whose session is suspended."""

@@ -52,6 +52,10 @@ class MessageSink(Protocol):
         """Return the local subscribers of a sample."""
         ...
 
+    def allows(self, peer: Peer, sample: Data | WriteData, uri: str) -> bool:
+        """Return whether a device may publish a sample that has this URI. A refusal is reported."""
+        ...
+
     def agrees(self, peer: Peer, message: NumberedMessage) -> bool:
         """Return whether the extras that this message needs were negotiated with the peer."""
         ...
@@ -379,6 +383,12 @@ class ReceiveManager:
         """Deliver payloads that have the resource and the channel of the sample `like`."""
         subscriptions, rid, uri = self._declarations.recipients(peer, like)
         count = len(payloads)
+        if peer.device and not self._declarations.allows(peer, like, uri):
+            if like.reliable and Extra.DISCARDS not in peer.extras.offered:
+                # The peer would take an acknowledgement for a delivery.
+                peer.expire("the device sent a sample outside its rights", CloseReason.ERROR)
+                return 0
+            subscriptions = ()
         delivery = Delivery(peer.peer_id, rid, uri, payloads)
         if not like.reliable:
             self.refused += offer(delivery, subscriptions, self._admits)

@@ -42,6 +42,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.declarations.declaration_sender import DeclarationSender
     from forebay.protocols.conduit.declarations.deferred_actions import DeferredActions
     from forebay.protocols.conduit.declarations.history_manager import HistoryManager
+    from forebay.protocols.conduit.declarations.inbound_filter import InboundFilter
     from forebay.protocols.conduit.declarations.resource_definer import ResourceDefiner
     from forebay.protocols.conduit.declarations.routing_table import RoutingTable
     from forebay.protocols.conduit.declarations.sample_buffer import SampleBuffer
@@ -79,6 +80,7 @@ class DeclarationReceiver:
         histories: HistoryManager,
         actions: DeferredActions,
         unicast_slots: UnicastSubscriberSlots,
+        inbound: InboundFilter,
     ) -> None:
         self._settings = settings
         self._routing = routing
@@ -87,6 +89,7 @@ class DeclarationReceiver:
         self._histories = histories
         self._actions = actions
         self._unicast_slots = unicast_slots
+        self._inbound = inbound
         self.on_change: Callable[[PeerDeclarations, int], None] = lambda *_: None
         """Called with the ID of a resource or publisher that a peer has declared or withdrawn."""
 
@@ -94,6 +97,16 @@ class DeclarationReceiver:
         """Apply one declaration and return its status. `committed` means that it is not part of a transaction."""
         if isinstance(declaration, DECLARING) and len(remote) >= self._settings.max_declarations:
             return ResultStatus.NO_SPACE
+        if device := remote.peer.device:
+            confined = self._inbound.confine(remote, device, declaration, committed=committed)
+            if confined is None:
+                return ResultStatus.FORBIDDEN
+            declaration = confined
+        return self._apply(remote, declaration, now, committed=committed)
+
+    def _apply(
+        self, remote: PeerDeclarations, declaration: Declaration, now: float, *, committed: bool
+    ) -> ResultStatus:
         match declaration:
             case ResourceDeclaration():
                 # A client cannot choose another ID, and shares no conduit on which its IDs could be mistaken.
@@ -161,7 +174,16 @@ class DeclarationReceiver:
         rid, qos = declaration.rid, read_declared_qos(declaration.properties)
         if rid <= 0 or qos is None or uri_error(declaration.uri, self._settings.max_uri):
             return ResultStatus.INVALID
+        if remote.peer.device:
+            # A device must neither change nor find out what an ID means to others.
+            return self._bind_peer_local(remote, rid, declaration.uri)
         spec = ResourceSpec(declaration.uri, qos, is_unicast(declaration.properties))
+        return self._shared_resource(remote, rid, spec, now, committed=committed)
+
+    def _shared_resource(
+        self, remote: PeerDeclarations, rid: int, spec: ResourceSpec, now: float, *, committed: bool
+    ) -> ResultStatus:
+        qos = spec.qos
         if not self._definer.on_competing_definition(remote.peer, rid, now, final=committed):
             return ResultStatus.AGAIN
         used = self._routing.uses.contradiction(rid, qos)
@@ -189,7 +211,7 @@ class DeclarationReceiver:
         zhe does not support this in peer mode. If this node has defined the ID too, the conflict ends the session.
         """
         peer = remote.peer
-        if not (peer.client or self._actions.knows_selections(peer)) and self._routing.is_settled(rid):
+        if not (peer.client or peer.device or self._actions.knows_selections(peer)) and self._routing.is_settled(rid):
             return ResultStatus.CONFLICT
         if rid not in remote.ids:
             self._emit(DeclarationChange.DECLARED, DeclarationKind.RESOURCE, remote, rid, uri)
@@ -233,7 +255,8 @@ class DeclarationReceiver:
         subscription = RemoteSubscription(remote.peer, rid, mode, period, qos, now, kept, history)
         subscription.durable = is_durable(declaration.properties)
         subscription.peer_local = rid >= 0 and rid in remote.ids
-        holder = None if subscription.peer_local else self._unicast_slots.holder(subscription, uri, now)
+        is_exempt = subscription.peer_local or remote.peer.device
+        holder = None if is_exempt else self._unicast_slots.holder(subscription, uri, now)
         if holder is not None:
             self._unicast_slots.refuse(rid, uri, subscription, holder, answered=not committed)
             return ResultStatus.OTHER
@@ -332,7 +355,7 @@ class DeclarationReceiver:
 
     def _use(self, remote: PeerDeclarations, kind: DeclarationKind, rid: int, use: ResourceSpec) -> None:
         """Record the QoS of a publisher or subscriber, and report a conflict with the definition, which stays."""
-        if rid >= 0 and rid in remote.ids:
+        if remote.peer.device or (rid >= 0 and rid in remote.ids):
             return
         self._routing.uses.add(rid, QosUser(remote.peer.index, kind), use.qos)
         known = self._routing.names.resources.get(rid)
@@ -441,7 +464,7 @@ def _bounded(declaration: Declaration, max_uri: int) -> Declaration:
 def _undo(remote: PeerDeclarations, declaration: Declaration) -> list[Forget]:
     """Return the declarations that roll this one back; none if the peer had already declared it."""
     match declaration:
-        case ResourceDeclaration(rid=rid) if rid not in remote.resources:
+        case ResourceDeclaration(rid=rid) if rid not in remote.resources and rid not in remote.ids:
             return [ForgetResource(rid)]
         case PublisherDeclaration(rid=rid) if rid not in remote.publishers:
             return [ForgetPublisher(rid)]

@@ -10,7 +10,9 @@ from forebay.protocols.conduit.declarations.deferred_actions import DeclarationH
 from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationEvent, DeclarationKind
 from forebay.protocols.conduit.declarations.history_manager import HistoryManager
 from forebay.protocols.conduit.declarations.implicit_resources import ImplicitResources
+from forebay.protocols.conduit.declarations.inbound_filter import InboundFilter
 from forebay.protocols.conduit.declarations.offers import Offers
+from forebay.protocols.conduit.declarations.outbound_filter import OutboundFilter
 from forebay.protocols.conduit.declarations.own_declarations import OwnDeclarations
 from forebay.protocols.conduit.declarations.peer_declarations import (
     BARRIER,
@@ -20,7 +22,7 @@ from forebay.protocols.conduit.declarations.peer_declarations import (
     PeerDeclarations,
 )
 from forebay.protocols.conduit.declarations.queries import QueryManager
-from forebay.protocols.conduit.declarations.resource_definer import ResourceDefiner
+from forebay.protocols.conduit.declarations.resource_definer import ResourceDefiner, describe_forbidden
 from forebay.protocols.conduit.declarations.retiring_resources import RetiringResources
 from forebay.protocols.conduit.declarations.routing_table import RoutingTable
 from forebay.protocols.conduit.declarations.sample_buffer import SampleBuffer
@@ -35,6 +37,7 @@ from forebay.protocols.conduit.wire.messages import (
     Pull,
     Query,
     Reply,
+    Result,
     ResultStatus,
 )
 
@@ -42,14 +45,16 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
     from random import Random
 
+    from forebay.protocols.conduit.conduits.item_encoder import Unnumbered
     from forebay.protocols.conduit.conduits.publisher import PublisherSettings
     from forebay.protocols.conduit.declarations.resource_definer import Definition
     from forebay.protocols.conduit.declarations.resources import IdResolver
     from forebay.protocols.conduit.declarations.routing_table import SampleTargets
     from forebay.protocols.conduit.declarations.settings import DeclarationSettings
+    from forebay.protocols.conduit.device import Device
     from forebay.protocols.conduit.session.peer import Peer
     from forebay.protocols.conduit.subscribers import Recipients, Subscription
-    from forebay.protocols.conduit.wire.messages import NumberedMessage, Result, WriteData
+    from forebay.protocols.conduit.wire.messages import NumberedMessage, WriteData
 
 
 class DeclarationRegistry:
@@ -75,8 +80,17 @@ class DeclarationRegistry:
         self._retiring = RetiringResources(self.routing, self.own, host)
         self.implicit_resources = ImplicitResources(settings, self.own, self._kept_ids, self._keep_named)
         self.queries = QueryManager(settings.max_queries, self.actions, self.remotes)
+        self._inbound = InboundFilter(self.routing.names, self.own, self.actions)
+        self._outbound = OutboundFilter(self.routing.names, self.own)
         self._receiver = DeclarationReceiver(
-            settings, self.routing, self.definer, self.sample_buffer, self.histories, self.actions, self.unicast_slots
+            settings,
+            self.routing,
+            self.definer,
+            self.sample_buffer,
+            self.histories,
+            self.actions,
+            self.unicast_slots,
+            self._inbound,
         )
         self._transactions = TransactionReceiver(settings, self._receiver, self.actions, self.sender, self._answered)
         self.sender.on_caught_up = lambda remote: self._receiver.hide_tokens(remote, hidden=False)
@@ -209,6 +223,8 @@ class DeclarationRegistry:
         """Handle a message that is not a sample, and return whether it was accepted."""
         with self.lock:
             remote = self._remote_state(peer)
+            if peer.device and not self._inbound.allows_message(peer, peer.device, message):
+                return True
             match message:
                 case Declare():
                     self._transactions.receive(remote, message, now)
@@ -254,6 +270,15 @@ class DeclarationRegistry:
         if isinstance(sample, Data) and sample.prid == 0:
             self.routing.open(remote, sample.rid)
         return self.routing.recipients(remote, sample)
+
+    def allows(self, peer: Peer, sample: Data | WriteData, uri: str) -> bool:
+        """Return whether a peer may publish a sample that has this URI. A refusal is reported."""
+        return peer.device is None or self._inbound.allows_sample(peer, peer.device, sample, uri)
+
+    def outbound(self, peer: Peer, device: Device, messages: Sequence[Unnumbered]) -> list[Unnumbered]:
+        """Return the messages that a device may be sent."""
+        remote = self._remote_state(peer)
+        return [each for each in messages if self._outbound.allows(remote, device, each)]
 
     def route(self, settings: PublisherSettings) -> int | None:
         """Return the conduit for a publisher's samples, or None if no peer has a push subscription to them."""
@@ -341,6 +366,9 @@ class DeclarationRegistry:
         if result.commit_id == OFFER_COMMIT:
             self._offers.answered(remote, result)
             return
+        if remote.peer.device:
+            # A device's refusal must not withdraw a subscription from the other peers.
+            result = Result(result.commit_id, ResultStatus.OK)
         if result.commit_id < SUBSCRIPTION_COMMITS:
             self.definer.result(remote.peer, result.commit_id, result.status, now)
             return
@@ -351,9 +379,17 @@ class DeclarationRegistry:
             return
         if rid is None or result.status == ResultStatus.OK:
             return
+        if late and result.status == ResultStatus.FORBIDDEN:
+            self._forbidden(remote, rid)
+            return
         withdrawn = result.status == ResultStatus.OTHER and self.own.withdraw(rid)
         if withdrawn or not late:
             self._refused(remote, rid, result.status)
+
+    def _forbidden(self, remote: PeerDeclarations, rid: int) -> None:
+        kind = DeclarationKind.PUBLISHER if rid in self.own.published else DeclarationKind.SUBSCRIBER
+        reason = describe_forbidden(remote.peer)
+        self.actions.emit(DeclarationEvent(DeclarationChange.REFUSED, kind, b"", rid, self.own.uri(rid), reason))
 
     def _refused(self, remote: PeerDeclarations, rid: int, status: int) -> None:
         uri, peer = self.routing.names.resources.uri(rid), f"peer {remote.peer.peer_id.hex()}"

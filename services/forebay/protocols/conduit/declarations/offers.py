@@ -93,11 +93,15 @@ class Offers:
 
     def _define(self, subscription: RemoteSubscription, rids: Sequence[int]) -> None:
         remote, offers = self._routing.remotes[subscription.peer.index], []
+        device = remote.peer.device
         for rid in rids:
             definition = self._own.definition(rid)
             if definition is None or remote.defined.get(rid) == definition.uri:
                 continue
-            if self._needs(remote, subscription, rid) if remote.peer.zhe else not definition.shared:
+            if device and not device.subscribe.covers(definition.uri):
+                continue
+            # A device was not asked to agree to a shared definition.
+            if self._needs(remote, subscription, rid) if remote.peer.zhe else device or not definition.shared:
                 offers.append(offer := Offer(definition.declaration()))
                 remote.defined[rid], remote.awaited[rid] = definition.uri, offer
                 remote.refused.discard(rid)

@@ -132,6 +132,7 @@ class PeerDeclarations:
         "synchronized",
         "tokens",
         "tokens_hidden",
+        "told",
         "unconfirmed",
         "unwanted",
         "withheld",
@@ -184,6 +185,8 @@ class PeerDeclarations:
         """IDs that this node has subscribed to at a zhe program."""
         self.unwanted: dict[int, str] = {}
         """URIs of the IDs that a zhe program may publish, and that this node does not subscribe to."""
+        self.told: set[tuple[type, int]] = set()
+        """For a device, the withdrawals that it may be sent, because it was sent their declarations."""
         self._commits = 0
 
     def holds_back(self, rid: int, history: int) -> bool:

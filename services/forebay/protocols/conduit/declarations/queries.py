@@ -119,6 +119,7 @@ class QueryManager:
         number = next(self._numbers)
         query = Query(0, False, 0, number, uri, payload)
         peers = [remote.peer for remote in self._remotes.values() if not remote.peer.suspended]
+        peers = [peer for peer in peers if peer.device is None or peer.device.publish.overlaps(uri)]
         for peer in peers:
             self._actions.check(peer, query)
         entry = _OpenQuery(on_reply, deadline)

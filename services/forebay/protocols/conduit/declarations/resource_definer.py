@@ -121,6 +121,12 @@ def ignore(_definition: Definition) -> None:
     """Do nothing; the default completion callback."""
 
 
+def describe_forbidden(peer: Peer) -> str:
+    """Return the reason for a declaration that a peer has refused as outside this device's rights."""
+    cause = "it is outside the rights of this device in spec.authentication.devices"
+    return f"peer {peer.peer_id.hex()} answered FORBIDDEN: {cause}"
+
+
 class ResourceDefiner:
     """Drives this node's unsettled definitions to agreement or failure."""
 
@@ -160,7 +166,8 @@ class ResourceDefiner:
     def audience(self, definition: Definition) -> list[PeerDeclarations]:
         """Return the peers that have to agree. Others get the definition once it concerns them, and cannot veto it."""
         routing = self._routing
-        return [*routing.complete.values(), *(routing.selective.values() if definition.shared else ())]
+        selective = routing.selective.values() if definition.shared else ()
+        return [*routing.complete.values(), *(each for each in selective if not each.peer.device)]
 
     def give_up(self, definition: Definition) -> None:
         """Cancel a definition that is no longer needed."""
@@ -180,6 +187,8 @@ class ResourceDefiner:
         elif status == ResultStatus.CONFLICT and self._try_other_id(definition):
             self._withdraw(definition)
             self._attempt(definition, now)
+        elif status == ResultStatus.FORBIDDEN:
+            self._fail(definition, ResultStatus.FORBIDDEN, describe_forbidden(peer))
         else:
             known = ResultStatus(status) if status in set(ResultStatus) else ResultStatus.OTHER
             self._fail(definition, known, f"peer {peer.peer_id.hex()} answered {known.name}")
@@ -200,7 +209,7 @@ class ResourceDefiner:
         for definition in list(self._asking.values()):
             if peer.index in definition.asked:
                 definition.awaited.add(peer.index)
-            elif peer.wants_all or (definition.shared and not peer.zhe):
+            elif peer.wants_all or (definition.shared and not (peer.zhe or peer.device)):
                 self._ask(definition, peer)
 
     def suspend_peer(self, peer: Peer) -> None:

@@ -232,8 +232,9 @@ class RoutingTable:
         self.changed()
 
     def subscriptions(self, rid: int, uri: str) -> list[RemoteSubscription]:
-        """Return the matching subscriptions of peers."""
-        return self._remote.find(rid, uri)
+        """Return the matching subscriptions of the peers that may read a URI."""
+        found = self._remote.find(rid, uri)
+        return [each for each in found if (device := each.peer.device) is None or device.subscribe.covers(uri)]
 
     def is_wanted(self, remote: PeerDeclarations, rid: int) -> bool:
         """Return whether a local push subscription matches a peer's samples with this ID."""
@@ -283,7 +284,7 @@ class RoutingTable:
             remote.opened.discard(rid)
 
     def _find_targets(self, rid: int, uri: str, *, by_id: bool = True) -> SampleTargets:
-        found = subscribed = self._remote.find(rid, uri)
+        found = subscribed = self.subscriptions(rid, uri)
         if by_id:
             # A peer that has not received the ID's definition yet would discard the sample.
             found = [each for each in found if _knows(self.remotes[each.peer.index], each, rid)]

@@ -101,6 +101,9 @@ class ZheSubscriptions:
 
     def _subscribe(self, remote: PeerDeclarations, rid: int) -> bool:
         """Subscribe to an ID at a program if a local subscription matches it. Return whether there is one now."""
+        device = remote.peer.device
+        if device and not device.publish.covers(self._routing.names.uri(rid, remote.ids)):
+            return False
         if rid not in remote.subscribed and self._routing.is_wanted(remote, rid):
             remote.subscribed.add(rid)
             self._offers.send(remote, [Offer(SubscriberDeclaration(rid))])

@@ -18,6 +18,7 @@ from forebay.protocols.congestion import CongestionController
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterator
 
+    from forebay.protocols.conduit.device import Device
     from forebay.protocols.conduit.wire.extras import Extras
 
 PROGRESS_SECONDS = 1.0
@@ -70,6 +71,7 @@ class Peer:
         "challenge",
         "client",
         "close_reason",
+        "device",
         "established_at",
         "extras",
         "first_open_at",
@@ -121,6 +123,8 @@ class Peer:
         """The peer's number for the session, if it sends one."""
         self.peer_id = b""
         """Empty until it is known."""
+        self.device: Device | None = None
+        """The identity that limits the peer's rights; None if it has all. It never changes."""
         self.previous: bytes | None = None
         """ID of the peer that this one replaced."""
         self.state = PeerState.UNKNOWN

@@ -19,6 +19,7 @@ REPORT_INTERVAL = 10.0
 """Minimum seconds between two reports of the same kind."""
 
 _CLOSE_CAUSES: dict[int, str] = {
+    CloseReason.BAD_AUTHENTICATION: " (it no longer admits this device: check its key)",
     CloseReason.NO_RESOURCES: " (out of resources, such as its limit of peers)",
     CloseReason.PROTOCOL: " (protocol error)",
     CloseReason.NUMBER_LENGTH: " (the sequence number widths differ)",
@@ -32,6 +33,7 @@ class ProblemKind(StrEnum):
     PEER_LIMIT = "peer_limit"
     INCOMPATIBLE = "incompatible"
     AUTHENTICATION = "authentication"
+    ACCESS_DENIED = "access_denied"
     OPEN_TIMEOUT = "open_timeout"
     LEASE_EXPIRED = "lease_expired"
     SILENT = "silent"

@@ -206,6 +206,8 @@ class SessionHousekeeper:
         if peer.close_reason != CloseReason.OK:
             self._sessions.hold_off(peer.address, now)
             self._sessions.problems.record(ProblemKind.CLOSED_BY_NODE, peer.address, peer.peer_id, peer.reason)
+        if peer.device:
+            return []  # The listener has sent the CLOSE, which needs the device's key.
         return [AddressedMessage(self._sessions.close_message(peer.close_reason), peer.address, peer.peer_id)]
 
     def _scout(self, now: float) -> list[AddressedMessage]:

@@ -73,6 +73,7 @@ if TYPE_CHECKING:
     from collections.abc import Hashable, Iterable
     from random import Random
 
+    from forebay.protocols.conduit.device import Device
     from forebay.protocols.conduit.session.paths import LocalAddresses
     from forebay.protocols.conduit.session.peer import PathCheck
     from forebay.protocols.conduit.session.settings import SessionSettings
@@ -137,6 +138,8 @@ class SessionManager:
         """Sessions that followed their peer to another address."""
         self.local_addresses: LocalAddresses | None = None
         """Set by a transport that listens on several addresses."""
+        self.sender: Device | None = None
+        """The device whose message is being handled, or was last. A session that the message opens belongs to it."""
         self.lock = Lock()
         """Held while handling a session message or housekeeping, never while samples are received or written."""
         self._number_bits = number_bits
@@ -439,7 +442,12 @@ class SessionManager:
             return None
         for other in self.peers:
             is_named = proof == resume_proof(opening.challenge, other.session)
-            if is_named and other.state is PeerState.OPENING and other is not opening:
+            if (
+                is_named
+                and other.state is PeerState.OPENING
+                and other is not opening
+                and other.device is opening.device
+            ):
                 self._establish(other, message.accepter, message.lease, message.properties, now)
                 return other
         return None
@@ -608,6 +616,8 @@ class SessionManager:
         peer = self.peers.add(source, self._session)
         if peer is None:
             self._record_full(source)
+        else:
+            peer.device = self.sender
         return peer
 
     def _refuse_at_limit(self, source: Hashable, peer_id: bytes) -> list[AddressedMessage]:
@@ -663,7 +673,8 @@ class SessionManager:
         peer.zhe = peer.client or (self.settings.extended and peer.remote_session is None and extras == NO_EXTRAS)
         # A member of the group receives every sample, and needs every definition so as not to mistake an ID.
         can_choose = Extra.QUERIES in extras.offered and not peer.in_group
-        peer.wants_all = not (peer.zhe or (can_choose and property_value(properties, RELEVANT_ONLY) is not None))
+        has_chosen = can_choose and property_value(properties, RELEVANT_ONLY) is not None
+        peer.wants_all = not (peer.zhe or peer.device or has_chosen)
         encode(keepalive := bytearray(), KeepAlive(peer_id))
         peer.keepalive = bytes(keepalive)
         peer.heard = peer.sent = peer.established_at = now

@@ -72,6 +72,25 @@ class Pattern:
                 return False
         return bool(states & self._accepting)
 
+    def covers(self, uri: str) -> bool:
+        """Return whether this pattern is certain to match all that a URI or another pattern matches.
+
+        Each wildcard of `uri` must fall within one wildcard that is at least as wide.
+        """
+        if not is_pattern(uri):
+            return self.matches(uri)
+        states = self._closure(1)
+        for token in _tokens(uri):
+            if token == _ANY:
+                states = self._closure(states & self._deep)
+            elif token == _PART:
+                states = self._closure(states & self._stars)
+            elif token == _ONE:
+                states = self._closure((states & self._singles) << 1 | states & self._stars)
+            else:
+                states = self._after(states, token)
+        return bool(states & self._accepting)
+
     def _states(self, token: str) -> int:
         return sum(1 << position for position, found in enumerate(self._tokens) if found == token)
 

@@ -68,6 +68,21 @@ def check_key(key_id: int, key: bytes) -> None:
         raise SettingError(f"key {key_id} is {len(key)} bytes long: use 16 to 64 random bytes")
 
 
+def is_signed(datagram: bytes) -> bool:
+    """Return whether a datagram has an authentication header."""
+    return len(datagram) >= OVERHEAD and datagram[0] & ID_MASK == AUTHENTICATED
+
+
+def key_id_of(signed: bytes) -> int:
+    """Return the key ID in an authentication header."""
+    return signed[1]
+
+
+def sender_of(signed: bytes) -> bytes:
+    """Return the part of the stream ID in an authentication header that stays the same until its sender restarts."""
+    return signed[2 : 2 + _SENDER_SIZE]
+
+
 class DatagramSigner:
     """Adds a MAC to the datagrams that one node sends. Not thread-safe."""
 
@@ -85,8 +100,8 @@ class DatagramSigner:
         self._key_id = key_id
         self._key = key
 
-    def sign(self, datagram: bytes, receiver: bytes, now: int) -> bytes:
-        """Return the datagram with its authentication header.
+    def sign(self, datagram: bytes, receiver: bytes, now: int, key_id: int = 0, key: bytes = b"") -> bytes:
+        """Return the datagram with its authentication header. A `key` is used instead of the signer's own.
 
         `receiver` is the peer ID, or empty for any peer. `now` is in microseconds since the epoch.
         """
@@ -94,8 +109,8 @@ class DatagramSigner:
             # Stamps must not decrease within a stream, and receivers reject those in the future.
             self._last, self.stream = 0, _next_stream(self.stream)
         self._last = stamp = max(now, self._last + 1)
-        head = _HEAD.pack(AUTHENTICATED | O * bool(receiver), self._key_id, self.stream, stamp)
-        return head + _hash(self._key, head, receiver, datagram) + datagram
+        head = _HEAD.pack(AUTHENTICATED | O * bool(receiver), key_id if key else self._key_id, self.stream, stamp)
+        return head + _hash(key or self._key, head, receiver, datagram) + datagram
 
 
 def _next_stream(stream: bytes) -> bytes:
@@ -152,12 +167,15 @@ class DatagramVerifier:
         """Replace the accepted keys, keeping the replay detection state."""
         self._keys = keys
 
-    def verify(self, signed: bytes, now: int) -> bytes | Rejection:
-        """Return the inner datagram, or the reason for rejecting it. `now` is in microseconds since the epoch."""
+    def verify(self, signed: bytes, now: int, key: bytes | None = None) -> bytes | Rejection:
+        """Return the inner datagram, or the reason for rejecting it. `now` is in microseconds since the epoch.
+
+        A `key` is used instead of the verifier's own, whatever ID the datagram gives it.
+        """
         if len(signed) < OVERHEAD or signed[0] & ID_MASK != AUTHENTICATED:
             return NOT_AUTHENTICATED
         flags, key_id, stream, stamp = _HEAD.unpack_from(signed)
-        key = self._keys.get(key_id)
+        key = key or self._keys.get(key_id)
         if key is None:
             return UNKNOWN_KEY
         datagram = signed[OVERHEAD:]

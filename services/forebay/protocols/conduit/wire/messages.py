@@ -77,6 +77,8 @@ class ResultStatus(IntEnum):
     INVALID = 5
     UNSUPPORTED = 6
     OTHER = 7
+    FORBIDDEN = 64
+    """It is outside the rights of the device. Forebay extension; releases before 0.10.0 read it as OTHER."""
 
 
 class Period(NamedTuple):
