@@ -110,6 +110,7 @@ nav:
       - conduit/publishing.md
       - conduit/durable.md
       - conduit/networks.md
+      - conduit/devices.md
       - conduit/bridge.md
       - conduit/operations.md
   - Spill queues and compaction:

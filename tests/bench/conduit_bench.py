@@ -9,6 +9,8 @@ Conduit always has its default settings. `defaults`, `large` and `round-trip` ar
 call, and zenoh over TCP, where it is reliable. In `large`, samples have 64 KB, and conduit runs over TCP too. CPU times
 are microseconds per sample, of the writer and the reader together.
 
+In `identities`, the rival is the same node with a key that all devices share.
+
 In `conduit` and `lossy`, conduit writes 400 samples per call, which zenoh's Python binding cannot. Zenoh runs over
 UDP there, where it does not retransmit.
 """
@@ -43,6 +45,9 @@ GOAL_MEMORY = 150
 """MiB."""
 GOAL_IDLE = 0.25
 """Fraction of a core."""
+GOAL_IDENTITIES = 0.9
+"""Fraction of the rate with a shared key."""
+FEW_DEVICES = 20
 
 OpenRoute = Callable[[int], Any]
 """An asynchronous context manager that turns the reader's port into a route to it."""
@@ -140,6 +145,7 @@ class Bench:
         self.rows: dict[str, Callable[[], Awaitable[None]]] = {
             "memory": self.memory,
             "fleet": self.fleet,
+            "identities": self.identities,
             "round-trip": self.round_trip,
             "lossy": self.lossy,
             "conduit": self.conduit,
@@ -177,6 +183,27 @@ class Bench:
             f"{found['joining'] * 1000:.1f} ms of CPU per connection goal={GOAL_IDLE:.0%} {goal_status(good)}",
             flush=True,
         )
+
+    async def identities(self) -> None:
+        """Print the samples per CPU second of a node whose devices have their own keys, and with a shared key."""
+        cases = {
+            "own": partial(self._keyed_rate, "own", self.devices),
+            "shared": partial(self._keyed_rate, "shared", self.devices),
+            "few": partial(self._keyed_rate, "own", FEW_DEVICES),
+        }
+        found = await in_turns(cases, self.rounds)
+        good = found["own"] >= GOAL_IDENTITIES * found["shared"]
+        print(f"identities-{FEW_DEVICES}-devices ours={found['few']:.0f}")
+        line = ratio_line("identities", found["own"], found["shared"])
+        print(f"{line} goal={GOAL_IDENTITIES} {goal_status(good)}", flush=True)
+
+    async def _keyed_rate(self, keys: str, devices: int) -> float:
+        port = free_port()
+        start = partial(program, "bench.conduit_identities")
+        async with start("gateway", port, devices, keys) as node:
+            await node.read_report()
+            async with start("devices", port, devices, keys):
+                return float((await node.read_report())["rate"])
 
     async def round_trip(self) -> None:
         """Print how long one sample and its echo take."""

@@ -15,6 +15,7 @@ from forebay.announcer.upstream.http_reply import ReplyReader
 from forebay.announcer.upstream.response_parser import parse_response
 from forebay.announcer.wire import http_query, udp_packet
 from forebay.api import ManifestError
+from forebay.api.device_keys import common_keys, parse_key_file
 from forebay.api.document import parse_documents
 from forebay.api.kubectl_forms import adopt_kubectl_forms
 from forebay.api.manifests import read_object
@@ -43,9 +44,12 @@ from forebay.outfeed.errors import ArticleError, MigrationError, PatternError
 from forebay.outfeed.incoming import article, dates, nntp_input, wildmat
 from forebay.outfeed.sending import replies
 from forebay.pb.router.v1 import router_pb2
+from forebay.protocols.conduit.access.keyring import named_peer
+from forebay.protocols.conduit.device import Right
 from forebay.protocols.conduit.errors import InvalidUriError
 from forebay.protocols.conduit.uri import pattern, syntax
 from forebay.protocols.conduit.wire import decoder, runs
+from forebay.protocols.conduit.wire.authentication import OVERHEAD
 from forebay.protocols.conduit.wire.messages import Data
 from forebay.protocols.router import message
 from forebay.protocols.router.endpoint.frames import FrameError, FrameSplitter
@@ -226,6 +230,26 @@ def conduit_uris(data):
     with suppress(InvalidUriError):
         first, second = syntax.canonical(first), syntax.canonical(second)
         assert pattern.matches(first, second) == pattern.matches(second, first)
+
+
+@target(b"/plant/*/temp\n/plant/oven-?/temp", b"/a/**\n/a/b")
+def conduit_rights(data):
+    allowed, _, uri = text(data).partition("\n")
+    with suppress(InvalidUriError):
+        right = Right((syntax.canonical(allowed),))
+        assert right.overlaps(uri) or not right.covers(uri)
+
+
+@target(b"# ovens\noven-1:0123456789abcdef\r\n\nx")
+def conduit_key_files(data):
+    lines, _ = parse_key_file(text(data))
+    assert parse_key_file(common_keys(text(data), text(data)))[0] == lines
+    assert parse_key_file(common_keys("", text(data)))[0] == []
+
+
+@target(b"\x10\x04oven", b"\x03\x01\x04kiln\x32\x00", b"\x21\x05\x01\x21\x04oven")
+def conduit_claimed_peer_ids(data):
+    assert named_peer(bytes(OVERHEAD) + data) in data
 
 
 @target(router_pb2.Messages(messages=[{"name": "a", "body": b"b"}]).SerializeToString())

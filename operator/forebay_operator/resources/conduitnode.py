@@ -26,7 +26,7 @@ LIVE_FIELDS: dict[str, Any] = {
     "replicas": True,
     "peers": True,
     "scouting": {"resolve_interval"},
-    "authentication": {"keys"},
+    "authentication": {"keys", "devices"},
     "congestion": True,
     "spill_ref": True,
     "resources": True,

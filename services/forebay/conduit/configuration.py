@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from forebay.api import read_objects
 from forebay.api.v1alpha1 import ConduitNode, Spill
+from forebay.conduit.devices import check_key_files, device_keys
 from forebay.conduit.specs import derive_peer_id, multicast_warnings, node_settings, transport_settings
 from forebay.runtime.base_service import BaseSelection
 from forebay.spill.resource import ManagedUrl, is_used, spill_url
@@ -75,10 +76,12 @@ def select(document: ConfigDocument, identity: NamespacedName, environment: Cond
             selection.url = spill_url(resource, document, environment.managed_url)
         if resource is node and node is not None:
             selection.config = build_config(node, document, environment)
+            check_key_files(node, document)
 
     selection.read(read_objects(document.manifests), ConduitNode, identity, accept)
     if node := selection.resource:
         warnings = multicast_warnings(node.spec, environment.address)
+        warnings += map(str, device_keys(node, document).warnings)
         selection.results = [
             each._replace(warnings=(*each.warnings, *warnings)) if each.identity == node.identity else each
             for each in selection.results

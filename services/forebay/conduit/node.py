@@ -45,6 +45,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.conduits.receipts import DeliveryLoss
     from forebay.protocols.conduit.declarations.events import DeclarationEvent
     from forebay.protocols.conduit.declarations.resource_definer import Definition
+    from forebay.protocols.conduit.device import Device
     from forebay.protocols.conduit.session.events import PeerEvent
     from forebay.protocols.conduit.session.problems import PeerProblem
     from forebay.protocols.conduit.settings import NodeSettings
@@ -139,6 +140,14 @@ class ServiceNode(Listener):
             self.runtime.core.rotate(keys, next(iter(keys)))
         self._keys = keys
         self._declare(resources)
+
+    def admit(self, devices: Sequence[Device]) -> None:
+        """Replace the devices. One that has lost a right gets no further sample. Raises `SettingError`."""
+        core = self.runtime.core
+        core.admit(devices)
+        if core.sessions.peers.changed:
+            core.housekeep(time.monotonic())
+        self.runtime.advance()
 
     def _declare(self, resources: Sequence[DeclaredResource]) -> None:
         """Make the resources declared from the configuration match `resources`."""

@@ -14,6 +14,7 @@ from forebay.api.v1alpha1 import ConduitNode
 from forebay.conduit.configuration import ConduitEnvironment, Selection, select
 from forebay.conduit.configured_peers import ConfiguredPeers
 from forebay.conduit.degradations import degradations, filling_subscriptions
+from forebay.conduit.devices import admitted_devices
 from forebay.conduit.durable.formats import SubscriptionId
 from forebay.conduit.durable.recovery import Recovered, recover
 from forebay.conduit.node import ServiceNode
@@ -117,6 +118,11 @@ class ConduitNodeService(SpillingService[ConduitNode, Selection]):
         self._applied, self._config = resource, config
         self.node.replicas = resource.spec.replicas
         ours += self._restart_violations(resource)
+        try:
+            # Not from `config`, which can be outdated: a revocation must not wait for another error to be fixed.
+            self.node.admit(admitted_devices(resource, selection.document))
+        except ConduitError as error:
+            ours.append(FieldViolation("spec.authentication.devices", str(error)))
         try:
             await self.node.configure(
                 config.transport, client_settings(resource.spec), config.keys, resource.spec.resources

@@ -85,6 +85,8 @@ def peer_status(node: ServiceNode, peer: Peer) -> pb.PeerStatus:
         address=address_text(peer.address),
         extras=[extra.name.lower() for extra in peer.extras.offered if extra.name],
         unacknowledged=node.runtime.core.transmission.unacknowledged_by(peer),
+        device=peer.device.name if peer.device else "",
+        authenticated=bool(peer.device.key if peer.device else node.runtime.core.authenticator),
     )
     if peer.path.rtt.measured:
         status.round_trip.FromMicroseconds(round(peer.path.rtt.smoothed * 1e6))

@@ -3,18 +3,22 @@
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import NamedTuple
 
 from forebay.api import Manifests, Violation
 from forebay.api.conditions import AllOf, Unchosen
+from forebay.api.device_keys import read_device_keys
 from forebay.api.inheritance import apply_defaults
 from forebay.api.quantities import format_size
 from forebay.api.v1alpha1 import (
     Compaction,
+    ConduitNode,
     Outfeed,
     Peerfeed,
     PolicyTarget,
     Resource,
+    SecretReference,
     Service,
     Spill,
     Store,
@@ -78,6 +82,7 @@ class _Checker:
     """Gives each resource's checks the related resources that they need."""
 
     def __init__(self, manifests: Manifests) -> None:
+        self._secrets = manifests.secrets
         self._stores = {store.identity[1:]: store for store in manifests.of(Store)}
         self._spills = {spill.identity[1:]: spill for spill in manifests.of(Spill)}
         self._peers: defaultdict[tuple[str, str], list[Peerfeed]] = defaultdict(list)
@@ -98,12 +103,18 @@ class _Checker:
     def check(self, resource: Resource) -> Iterator[Violation]:
         if isinstance(resource, Outfeed):
             yield from warnings_of(resource, _unlimited_backlog(resource, self._peers[resource.identity[1:]]))
+        if isinstance(resource, ConduitNode):
+            read = partial(self._secret, resource.metadata.namespace)
+            yield from read_device_keys(resource.spec, read).warnings
         if isinstance(resource, Compaction) and resource.spec.target_ref.kind is TargetKind.SPILL:
             spill = self._spills.get((resource.metadata.namespace, resource.spec.target_ref.name))
             yield from _unreachable_threshold(resource, spill)
         for violation in warnings_of(resource, DEFAULTS):
             if not (isinstance(resource, StoreQueue) and self._is_safe(resource, violation.field)):
                 yield violation
+
+    def _secret(self, namespace: str, reference: SecretReference) -> str | None:
+        return self._secrets.get(f"{namespace}/{reference.name}", {}).get(reference.key)
 
     def _is_safe(self, queue: StoreQueue, field: str) -> bool:
         """Return whether other resources show that a warning does not apply."""

@@ -31,6 +31,17 @@ SMALLEST = {
     "Compaction": {"job": "compact-spill", "targetRef": {"kind": "Spill", "name": "main"}},
 }
 DATAGRAM_KEY = {"id": 1, "keyFrom": {"secretRef": {"name": "a", "key": "b"}}}
+OVENS = {
+    "name": "ovens",
+    "keysFrom": DATAGRAM_KEY["keyFrom"],
+    "publish": ["/a/{device}/**", "**"],
+    "subscribe": ["/?*"],
+}
+LEGACY = {"name": "legacy", "networks": ["192.0.2.0/28", "2001:db8::/32"]}
+DEVICES = [{"keys": [DATAGRAM_KEY], "devices": rules} for rules in ([], [OVENS, LEGACY])]
+INVALID_RULES = [{"name": "a"}, OVENS | LEGACY, LEGACY | {"networks": []}, LEGACY | {"name": "a/b"}]
+INVALID_RULES += [OVENS | {"publish": [each]} for each in ("/{name}", "/a//b", "/*?", "a")]
+INVALID_DEVICES = [{"keys": [DATAGRAM_KEY], "devices": [rule]} for rule in INVALID_RULES]
 SIZES = [
     "10Gi",
     "10G",
@@ -341,6 +352,7 @@ GOOD = [
     ("ConduitNode", "unicastByPeer", [[{"peerId": "ff" * 16}, {"peerId": "00", "packetSize": 65507}]]),
     ("ConduitNode", "extras.fragments", [{"maxSample": "1KB", "buffer": "1KB"}, {}]),
     ("ConduitNode", "authentication", [{"keys": [DATAGRAM_KEY, {**DATAGRAM_KEY, "id": 0}], "tolerance": "1h"}]),
+    ("ConduitNode", "authentication", DEVICES),
     ("ConduitNode", "", [{"spillRef": {"name": "a"}, "congestion": {"policy": "spill"}}, {"numbers": "long"}]),
     ("ConduitNode", "resources", [[{"uri": "/a"}, {"uri": "**"}, {"uri": "/a/*b/c?", "id": 1, "reliable": True}]]),
     ("ConduitNode", "resources", [[{"uri": "/a", "durability": "persistent", "unicast": True}], []]),
@@ -492,6 +504,8 @@ BAD = [
     ("ConduitNode", "unicastByPeer", [[{}], [{"peerId": "00"}] * 2, [{"peerId": "ff" * 17}]]),
     ("ConduitNode", "extras.fragments", [{"maxSample": "9MiB"}, {"timeout": "0s"}]),
     ("ConduitNode", "authentication", [{}, {"keys": []}, {"keys": [DATAGRAM_KEY] * 2}]),
+    ("ConduitNode", "authentication", [*INVALID_DEVICES, {"keys": [DATAGRAM_KEY], "devices": [OVENS] * 2}]),
+    ("ConduitNode", "", [{"authentication": DEVICES[1], "listeners": {"multicast": {}}}]),
     ("ConduitNode", "", [{"congestion": {"policy": "spill"}}, {"numbers": "14"}]),
     ("ConduitNode", "resources", [[{"uri": "a"}], [{"uri": "/"}], [{"uri": "/a/"}], [{"uri": "/a"}] * 2]),
     ("ConduitNode", "limits", [{"pendingDeclarations": 16385}, {"peers": 0}]),
@@ -600,6 +614,15 @@ def test_crd_and_model_agree_on_ipv6_addresses(server):
 def test_longest_list_of_networks_is_within_the_cost_limit(server):
     networks = [f"ffff:ffff:ffff:ffff:ffff::255.255.255.{number}/128" for number in range(256)]
     assert server.refusal(with_value("Outfeed", "listeners.nntp.allow", networks)) == ""
+
+
+def test_longest_rules_for_devices_are_within_the_cost_limit(server):
+    networks = [f"ffff:ffff:ffff:ffff:ffff::255.255.255.{number}/128" for number in range(32)]
+    patterns = [f"/{number:0255}" for number in range(16)]
+    rules = [
+        {"name": f"{each}", "networks": networks, "publish": patterns, "subscribe": patterns} for each in range(64)
+    ]
+    assert server.refusal(with_value("ConduitNode", "authentication", {"keys": [DATAGRAM_KEY], "devices": rules})) == ""
 
 
 DURATION_TEXT = st.lists(st.tuples(st.integers(0, 10**6), st.sampled_from(["d", "h", "m", "s", "ms", ""])), max_size=4)

@@ -20,6 +20,8 @@ PAGES = sorted(
     for path in (*DOCS.rglob("*.md"), *CHECKOUT.glob("examples/*/README.md"))
     if "\n## Tutorial\n" in path.read_text()
 )
+GENERAL_PAGES = [page for page in PAGES if page != "conduit/devices"]
+"""Those without a test of their own."""
 RESULTS = {
     "../examples/telemetry/README": "oven-3 ",
     "getting-started": "one compass\n",
@@ -45,9 +47,17 @@ def test_manifests_of_the_production_checklist_are_valid(tmp_path):
 
 
 @pytest.mark.external
-@pytest.mark.parametrize("page", long_except(["getting-started", "store/workers"], PAGES, "a further tutorial"))
+@pytest.mark.parametrize("page", long_except(["getting-started", "store/workers"], GENERAL_PAGES, "a further tutorial"))
 def test_tutorial_commands_of_each_docs_page_succeed(page, tmp_path):
     assert RESULTS.get(page, "") in run_isolated(shell_script(page, "Tutorial"), tmp_path)
+
+
+@pytest.mark.external
+def test_tutorial_takes_a_conduit_device_from_its_key_to_its_revocation(tmp_path):
+    output = run_isolated(shell_script("conduit/devices", "Tutorial"), tmp_path)
+    assert_shown_output("conduit/devices", "Tutorial", output)
+    assert re.search(rf"{b'oven-1'.hex()} .* oven-1 ", output)
+    assert not re.search(r"^/commands/\S+ \w+ (250|900)$", output, re.MULTILINE)
 
 
 @pytest.mark.external

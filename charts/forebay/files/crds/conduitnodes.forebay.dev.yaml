@@ -6,7 +6,7 @@ metadata:
   labels:
     app.kubernetes.io/part-of: forebay
   annotations:
-    forebay.dev/checksum: sha256:e09ffecb24d8a43fe0dd2af2ff67bf8d60d2389d42b63674f9d2864858d91219
+    forebay.dev/checksum: sha256:1698acc3063f0241148a855121dc3c4bf8ac3951bdf94bc2ff5558d8f2d260a0
     helm.sh/resource-policy: keep
 spec:
   group: forebay.dev
@@ -2213,14 +2213,14 @@ spec:
                     buffer: 8MiB
                     timeout: 10s
               authentication:
-                description: Datagram authentication with a keyed hash (MAC), which plain zhe peers do not support. If omitted,
-                  anyone who can reach the node can join.
+                description: Datagram authentication with a keyed hash (MAC), and the rights of devices. The traffic is not
+                  encrypted. If omitted, anyone who can reach the node can join.
                 type: object
                 properties:
                   keys:
-                    description: Authentication keys. The first signs outgoing datagrams; any is accepted on incoming ones.
-                      To rotate keys, append the new key on all nodes, then move it to the front on all nodes, then remove
-                      the old key.
+                    description: Shared keys. Their holders, such as the other pods, may use every URI and peer ID. The first
+                      signs outgoing datagrams; any is accepted on incoming ones. To rotate keys, append the new key on all
+                      nodes, then move it to the front on all nodes, then remove the old key.
                     type: array
                     items:
                       type: object
@@ -2278,6 +2278,107 @@ spec:
                         + '0s').getMilliseconds()) <= 3600000
                       message: expected 1s to 1h, as a number with a unit, e.g. 500ms, 5m or 10d
                     default: 30s
+                  devices:
+                    description: Peers that have an identity of their own, and may use only the listed URIs. Changes need
+                      no restart.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        name:
+                          description: Name of the rule. With `networks`, it is also the name of its devices.
+                          type: string
+                          maxLength: 16
+                          x-kubernetes-validations:
+                          - rule: self.matches("^[A-Za-z0-9_-]{1,16}$")
+                            message: expected 1 to 16 letters, digits, '_' and '-', e.g. ovens
+                        keysFrom:
+                          description: Source of the devices' names and keys. A device must use its name as its peer ID.
+                          type: object
+                          properties:
+                            secretRef:
+                              description: Secret key whose value has a line `NAME:KEY` for each device. A name has 1 to 16
+                                letters, digits, `_` and `-`, and a key has 16 to 64 ASCII characters without spaces. A device
+                                may have two lines while its key is rotated. A changed line affects only its own device.
+                              type: object
+                              properties:
+                                name:
+                                  description: Name of the Secret.
+                                  type: string
+                                  maxLength: 253
+                                  x-kubernetes-validations:
+                                  - rule: self.matches("^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)*$")
+                                    message: expected lower-case letters, digits, '-' and '.', starting and ending with a
+                                      letter or digit
+                                key:
+                                  description: Key within the Secret's data.
+                                  type: string
+                                  maxLength: 253
+                                  x-kubernetes-validations:
+                                  - rule: self.matches("^[-._a-zA-Z0-9]+$")
+                                    message: expected letters, digits, '-', '_' and '.'
+                              required:
+                              - name
+                              - key
+                          required:
+                          - secretRef
+                        networks:
+                          description: Source networks from which peers without a key, such as zhe clients, may connect. They
+                            are not authenticated, because an address can be forged. The first rule that contains an address
+                            applies.
+                          type: array
+                          items:
+                            type: string
+                            maxLength: 49
+                            x-kubernetes-validations:
+                            - rule: self.matches("^((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3}/([12]?[0-9]|3[0-2])|[0-9A-Fa-f]*:[0-9A-Fa-f:.]*:[0-9A-Fa-f.]*/([1-9]?[0-9]|1[01][0-9]|12[0-8]))$")
+                                && !(self.matches(":.*:") && (!self.matches("(?i)^(([0-9a-f]{1,4}:){6}([0-9a-f]{1,4}:[0-9a-f]{1,4}|(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3})|([0-9a-f]{1,4}(:[0-9a-f]{1,4})*)?::([0-9a-f]{1,4}(:[0-9a-f]{1,4})*|([0-9a-f]{1,4}:)*(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3})?)(/|$)")
+                                || self.contains('::') && self.matches("([^:]+:+){7}[^:/]|([^:]+:+){6}[0-9]+[.]")))
+                              message: expected a network with a prefix length, e.g. 192.0.2.0/24 or 2001:db8::/32
+                          maxItems: 32
+                          minItems: 1
+                          x-kubernetes-list-type: atomic
+                        publish:
+                          description: URIs and patterns for which a device may publish, answer queries and declare tokens.
+                            `{device}` stands for its name.
+                          type: array
+                          items:
+                            type: string
+                            maxLength: 256
+                            x-kubernetes-validations:
+                            - rule: self.matches("^(/(([?]+[*]{0,2}|[*]{1,2})|([?]+[*]{0,2}|[*]{1,2})?(([A-Za-z0-9_-]|[{]device[}])([?]+[*]{0,2}|[*]{1,2})?)+)|[*][*](([A-Za-z0-9_-]|[{]device[}])([?]+[*]{0,2}|[*]{1,2})?)*)(/(([?]+[*]{0,2}|[*]{1,2})|([?]+[*]{0,2}|[*]{1,2})?(([A-Za-z0-9_-]|[{]device[}])([?]+[*]{0,2}|[*]{1,2})?)+))*$")
+                              message: 'expected a URI or pattern such as /plant/{device}/**: letters, digits, ''_'', ''-''
+                                and single slashes, not ending with ''/''; ''?'', ''*'' and ''**'' are wildcards'
+                          maxItems: 16
+                          x-kubernetes-list-type: atomic
+                        subscribe:
+                          description: URIs and patterns for which a device may receive samples and history, send queries
+                            and see tokens. `{device}` stands for its name.
+                          type: array
+                          items:
+                            type: string
+                            maxLength: 256
+                            x-kubernetes-validations:
+                            - rule: self.matches("^(/(([?]+[*]{0,2}|[*]{1,2})|([?]+[*]{0,2}|[*]{1,2})?(([A-Za-z0-9_-]|[{]device[}])([?]+[*]{0,2}|[*]{1,2})?)+)|[*][*](([A-Za-z0-9_-]|[{]device[}])([?]+[*]{0,2}|[*]{1,2})?)*)(/(([?]+[*]{0,2}|[*]{1,2})|([?]+[*]{0,2}|[*]{1,2})?(([A-Za-z0-9_-]|[{]device[}])([?]+[*]{0,2}|[*]{1,2})?)+))*$")
+                              message: 'expected a URI or pattern such as /plant/{device}/**: letters, digits, ''_'', ''-''
+                                and single slashes, not ending with ''/''; ''?'', ''*'' and ''**'' are wildcards'
+                          maxItems: 16
+                          x-kubernetes-list-type: atomic
+                      required:
+                      - name
+                      x-kubernetes-validations:
+                      - rule: (has(self.keysFrom)) || (has(self.networks) && self.networks.size() > 0)
+                        message: is required; set one of keysFrom or networks
+                        reason: FieldValueRequired
+                        fieldPath: .keysFrom
+                      - rule: '!(has(self.keysFrom) && has(self.networks) && self.networks.size() > 0)'
+                        message: cannot be set together with keysFrom; remove one of them
+                        reason: FieldValueForbidden
+                        fieldPath: .networks
+                    maxItems: 64
+                    x-kubernetes-list-type: map
+                    x-kubernetes-list-map-keys:
+                    - name
                 required:
                 - keys
               congestion:
@@ -2666,6 +2767,10 @@ spec:
               message: is only allowed when service.type is LoadBalancer; remove it
               reason: FieldValueForbidden
               fieldPath: .service.loadBalancerClass
+            - rule: '!(has(self.listeners) && has(self.listeners.multicast) && has(self.authentication) && has(self.authentication.devices))'
+              message: cannot be set together with listeners.multicast; remove one of them
+              reason: FieldValueForbidden
+              fieldPath: .authentication.devices
             - rule: '!(self.congestion.policy in ["spill"]) || has(self.spillRef)'
               message: is required when congestion.policy is spill; set it or change congestion.policy
               reason: FieldValueRequired

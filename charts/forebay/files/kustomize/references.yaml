@@ -235,6 +235,9 @@ nameReference:
     path: spec/authentication/keys/keyFrom/secretRef/name
   - group: forebay.dev
     kind: ConduitNode
+    path: spec/authentication/devices/keysFrom/secretRef/name
+  - group: forebay.dev
+    kind: ConduitNode
     path: spec/tls/secretRef/name
   - group: forebay.dev
     kind: ConduitNode

@@ -9,9 +9,10 @@ from forebay.api.access.expansion import ADMIT_NOBODY, expanded, rules_of
 from forebay.api.access.methods import WHOLE, forms
 from forebay.api.access.principals import NOBODY
 from forebay.api.model import Model
+from forebay.api.narrowing.devices import with_stated_devices
 from forebay.api.narrowing.nntp_listener import with_stated_listener_rules
 from forebay.api.narrowing.stated import stated_field
-from forebay.api.v1alpha1 import AccessRule, Outfeed, Resource, Service
+from forebay.api.v1alpha1 import AccessRule, ConduitNode, Outfeed, Resource, Service
 from forebay.api.v1alpha1.announcer import MAX_INFO_HASHES, TorrentList, TorrentListMode
 from forebay.api.v1alpha1.metadata import MAX_ACCESS_RULES
 from forebay.api.v1alpha1.router import MAX_NAMES, MAX_RULES, DomainAccess, NameAccess
@@ -33,6 +34,8 @@ def narrowed_service(previous: R, spec: Any) -> R:
     if isinstance(previous, Service) and (access := _narrowed_access(previous, spec)) is not None:
         changes["access"] = access
     service = previous.model_copy(update={"spec": previous.spec.model_copy(update=changes)}) if changes else previous
+    if isinstance(service, ConduitNode):
+        return with_stated_devices(service, spec)  # type: ignore[return-value]
     return with_stated_listener_rules(service, spec) if isinstance(service, Outfeed) else service  # type: ignore[return-value]
 
 

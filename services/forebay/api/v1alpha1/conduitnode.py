@@ -7,7 +7,17 @@ from typing import Annotated, ClassVar, Literal
 from pydantic import Field
 
 from forebay.api.model import Items, Model
-from forebay.api.rules import ClusterRule, Distinct, NotAbove, RequiredWhen, Rule, SetOnce, Transition
+from forebay.api.rules import (
+    AtMostOne,
+    ClusterRule,
+    Distinct,
+    ExactlyOne,
+    NotAbove,
+    RequiredWhen,
+    Rule,
+    SetOnce,
+    Transition,
+)
 from forebay.api.v1alpha1.conduits import (
     Conduit,
     ConduitListeners,
@@ -22,7 +32,7 @@ from forebay.api.v1alpha1.service import (
     ClientName,
     ServerTls,
 )
-from forebay.api.v1alpha1.workload import CLIENT_SERVICE_RULES, ServiceOptions, ServiceSpec, memory_set_by
+from forebay.api.v1alpha1.workload import CLIENT_SERVICE_RULES, ServiceOptions, ServiceSpec, SourceRange, memory_set_by
 from forebay.api.values import Duration, Flag, Integer, Size, Text
 from forebay.util.sizes import GIBIBYTE, MEBIBYTE
 
@@ -30,6 +40,11 @@ MAX_REPLICAS = 16
 """Maximum number of replicas of one ConduitNode, which form a full mesh."""
 MAX_CONDUITS = 32
 MAX_KEYS = 8
+MAX_DEVICE_RULES = 64
+MAX_DEVICE_PATTERNS = 16
+DEVICE_NAME = "[A-Za-z0-9_-]{1,16}"
+"""A device's name is also its peer ID, which has at most 16 bytes."""
+PLACEHOLDER = "{device}"
 _PORT = "[1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]"
 _LETTERS = "A-Za-z0-9_?*-"
 OwnPeerId = Annotated[
@@ -52,6 +67,19 @@ ResourceUri = Annotated[
         max_length=256,
     ),
 ]
+_NAMED = r"([A-Za-z0-9_-]|[{]device[}])"
+_WILDCARD = r"([?]+[*]{0,2}|[*]{1,2})"
+_SEGMENT = rf"({_WILDCARD}|{_WILDCARD}?({_NAMED}{_WILDCARD}?)+)"
+DevicePattern = Annotated[
+    str,
+    Text(
+        rf"^(/{_SEGMENT}|[*][*]({_NAMED}{_WILDCARD}?)*)(/{_SEGMENT})*$",
+        "a URI or pattern such as /plant/{device}/**: letters, digits, '_', '-' and single slashes, not ending with "
+        "'/'; '?', '*' and '**' are wildcards",
+        max_length=256,
+    ),
+]
+DeviceName = Annotated[str, Text(f"^{DEVICE_NAME}$", "1 to 16 letters, digits, '_' and '-', e.g. ovens", max_length=16)]
 
 
 class Scouting(Model):
@@ -100,19 +128,58 @@ class DatagramKey(Model):
     """Source of the key."""
 
 
-class Authentication(Model):
-    """Datagram authentication with a keyed hash (MAC). All communicating nodes must share the keys."""
+class DeviceKeySource(Model):
+    """Source of the keys of devices."""
 
-    rules: ClassVar[tuple[Rule, ...]] = (Distinct("keys", key="id"),)
+    secret_ref: SecretReference
+    """Secret key whose value has a line `NAME:KEY` for each device.
+
+    A name has 1 to 16 letters, digits, `_` and `-`, and a key has 16 to 64 ASCII characters without spaces. A device
+    may have two lines while its key is rotated. A changed line affects only its own device.
+    """
+
+
+class DeviceRule(Model):
+    """Devices, and the URIs that they may use."""
+
+    rules: ClassVar[tuple[Rule, ...]] = (ExactlyOne(("keysFrom", "networks")),)
+
+    name: DeviceName
+    """Name of the rule. With `networks`, it is also the name of its devices."""
+    keys_from: DeviceKeySource | None = None
+    """Source of the devices' names and keys. A device must use its name as its peer ID."""
+    networks: Annotated[Items[SourceRange], Field(min_length=1, max_length=32)] | None = None
+    """Source networks from which peers without a key, such as zhe clients, may connect.
+
+    They are not authenticated, because an address can be forged. The first rule that contains an address applies.
+    """
+    publish: Annotated[Items[DevicePattern], Field(max_length=MAX_DEVICE_PATTERNS)] = ()
+    """URIs and patterns for which a device may publish, answer queries and declare tokens.
+
+    `{device}` stands for its name.
+    """
+    subscribe: Annotated[Items[DevicePattern], Field(max_length=MAX_DEVICE_PATTERNS)] = ()
+    """URIs and patterns for which a device may receive samples and history, send queries and see tokens.
+
+    `{device}` stands for its name.
+    """
+
+
+class Authentication(Model):
+    """Datagram authentication with a keyed hash (MAC). Peers need one of the shared keys, or a rule in `devices`."""
+
+    rules: ClassVar[tuple[Rule, ...]] = (Distinct("keys", key="id"), Distinct("devices", key="name"))
 
     keys: Annotated[Items[DatagramKey], Field(min_length=1, max_length=MAX_KEYS)]
-    """Authentication keys.
+    """Shared keys. Their holders, such as the other pods, may use every URI and peer ID.
 
     The first signs outgoing datagrams; any is accepted on incoming ones. To rotate keys, append the new key on all
     nodes, then move it to the front on all nodes, then remove the old key.
     """
     tolerance: Annotated[timedelta, Duration("1s", "1h")] = timedelta(seconds=30)
     """Maximum clock skew between two nodes."""
+    devices: Annotated[Items[DeviceRule], Field(max_length=MAX_DEVICE_RULES)] | None = None
+    """Peers that have an identity of their own, and may use only the listed URIs. Changes need no restart."""
 
 
 class CongestionPolicy(StrEnum):
@@ -228,6 +295,8 @@ class ConduitNodeSpec(ServiceSpec):
         Distinct("peers"),
         Distinct("unicastByPeer", key="peerId"),
         Distinct("resources", key="uri"),
+        # Every member of a group receives all that is sent to it.
+        AtMostOne(("listeners.multicast", "authentication.devices")),
         RequiredWhen("spillRef", "congestion.policy", ("spill",)),
     )
     transitions: ClassVar[tuple[Transition, ...]] = (
@@ -303,7 +372,7 @@ class ConduitNodeSpec(ServiceSpec):
     extras: Extras = Extras()
     """Protocol extensions offered to other Forebay nodes."""
     authentication: Authentication | None = None
-    """Datagram authentication with a keyed hash (MAC), which plain zhe peers do not support.
+    """Datagram authentication with a keyed hash (MAC), and the rights of devices. The traffic is not encrypted.
 
     If omitted, anyone who can reach the node can join.
     """

@@ -48,6 +48,10 @@ KeyOption = Annotated[
         help="With --join: ID and file of an authentication key. The first key signs datagrams. May be repeated.",
     ),
 ]
+DeviceOption = Annotated[
+    str,
+    typer.Option("--device", metavar="NAME", help="With --join and --key: connect as this device, which owns the key."),
+]
 UriArgument = Annotated[str, typer.Argument(metavar="URI", help="URI to publish to, such as /plant/oven-1/temp.")]
 NameArgument = Annotated[str, typer.Argument(metavar="NAME", help="Name of the subscription.")]
 PatternArgument = Annotated[
@@ -233,6 +237,7 @@ def pub(
     join: JoinOption = None,
     listen: ListenOption = "0.0.0.0:0",
     key: KeyOption = None,
+    device: DeviceOption = "",
     address: ConduitAddressOption = DEFAULT_CONDUIT,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
@@ -250,10 +255,11 @@ def pub(
     reliable = True if durable else False if unreliable else None
     options = PublishOptions(uri, reliable, conduit, congestion, deadline, switching, history, durable, wait)
     source = options.source(samples or [], file or [], lines=lines)
+    _check_device(device, join, key)
     if join:
         from forebay.cli.conduit.edge import edge_settings, publish_embedded
 
-        _run(publish_embedded(options, source, edge_settings(listen, join, key or []), output))
+        _run(publish_embedded(options, source, edge_settings(listen, join, key or [], device), output))
     else:
         _run(publish_by_service(options, source, address, tls, output))
 
@@ -303,6 +309,7 @@ def sub(
     join: JoinOption = None,
     listen: ListenOption = "0.0.0.0:0",
     key: KeyOption = None,
+    device: DeviceOption = "",
     address: ConduitAddressOption = DEFAULT_CONDUIT,
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
@@ -316,7 +323,7 @@ def sub(
     elif join:
         from forebay.cli.conduit.edge import edge_settings, subscribe_embedded
 
-        _run(subscribe_embedded(wanted, edge_settings(listen, join, key or []), output))
+        _run(subscribe_embedded(wanted, edge_settings(listen, join, key or [], device), output))
     else:
         _run(subscribe_by_service(wanted, address, tls, output))
 
@@ -478,3 +485,8 @@ def _run(command: Coroutine[Any, Any, None]) -> None:
     from forebay.cli.async_runner import run_call
 
     run_call(command)
+
+
+def _check_device(device: str, join: list[str] | None, keys: list[str] | None) -> None:
+    if device and not (join and keys):
+        raise InputError("--device needs --join and --key", "Add them, or omit --device to call the service.")

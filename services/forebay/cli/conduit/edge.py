@@ -1,11 +1,13 @@
 """Implements `pub` and `sub` with `--join`, which run an embedded node instead of calling a service."""
 
 import asyncio
-from collections.abc import AsyncIterator, Iterator, Sequence
-from contextlib import contextmanager
+import re
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from contextlib import asynccontextmanager, contextmanager
 from ipaddress import IPv4Address
 from math import inf
 
+from forebay.api.v1alpha1.conduitnode import DEVICE_NAME
 from forebay.cli.conduit.bridge import as_input_error, parse_key
 from forebay.cli.conduit.choices import CongestionChoice, ModeChoice
 from forebay.cli.conduit.publish import PublishCounts, PublishOptions, wait_for_subscribers
@@ -15,19 +17,27 @@ from forebay.cli.options import Output
 from forebay.cli.terminal import echo
 from forebay.client.conduit import ConduitNodeSettings, Congestion, ExpiredError, Node, Publisher
 from forebay.client.conduitservice import PublishResult
+from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationEvent
 from forebay.protocols.conduit.errors import ConduitError, WindowFullError
 from forebay.protocols.conduit.session.events import PeerChange, PeerEvent
 
 
-def edge_settings(listen: str, join: Sequence[str], keys: Sequence[str]) -> ConduitNodeSettings:
-    """Build the node settings from `--udp`, `--join` and `--key`. Raises `InputError`, `OSError`."""
+def edge_settings(listen: str, join: Sequence[str], keys: Sequence[str], device: str = "") -> ConduitNodeSettings:
+    """Build the node settings from `--udp`, `--join`, `--key` and `--device`. Raises `InputError`, `OSError`."""
     groups = [endpoint for endpoint in join if _is_group(endpoint)]
     if len(groups) > 1:
         raise InputError("--join specifies several multicast groups", "A node can join only one group.")
     peers = tuple(endpoint for endpoint in join if endpoint not in groups)
     group, known = groups[0] if groups else None, dict(map(parse_key, keys))
+    if device:
+        if not re.fullmatch(DEVICE_NAME, device):
+            raise InputError(f"invalid --device {device!r}", "Use 1 to 16 letters, digits, '_' and '-'.")
+        # A device's key is text without spaces, and its file usually ends with a newline.
+        known = {number: key.strip() for number, key in known.items()}
     return as_input_error(
-        lambda: ConduitNodeSettings(f"udp/{listen}", group, peers=peers, keys=known, wait_for_network=True)
+        lambda: ConduitNodeSettings(
+            f"udp/{listen}", group, peers=peers, peer_id=device.encode(), keys=known, wait_for_network=True
+        )
     )
 
 
@@ -51,6 +61,36 @@ def _edge_errors() -> Iterator[None]:
         ) from error
 
 
+@asynccontextmanager
+async def _embedded_node(
+    settings: ConduitNodeSettings, on_peer: Callable[[PeerEvent], object] | None = None
+) -> AsyncIterator[Node]:
+    """Run a node. That of a device ends the block with `InputError` when a peer refuses one of its declarations."""
+    refusals: list[DeclarationEvent] = []
+    interruption = asyncio.timeout(None)
+    is_running = True
+
+    def on_declaration(event: DeclarationEvent) -> None:
+        if is_running and event.change is DeclarationChange.REFUSED and not (event.peer_id or refusals):
+            refusals.append(event)
+            interruption.reschedule(0)
+
+    try:
+        async with (
+            interruption,
+            Node(settings, on_peer=on_peer, on_declaration=on_declaration if settings.peer_id else None) as node,
+        ):
+            try:
+                yield node
+            finally:
+                is_running = False
+    except (TimeoutError, ConduitError):
+        if not refusals:
+            raise
+    if refusals:
+        raise InputError(f"{refusals[0].uri} was refused: {refusals[0].reason}", "Use a URI within its rights.")
+
+
 async def subscribe_embedded(options: SubscribeOptions, settings: ConduitNodeSettings, output: Output) -> None:
     """Subscribe through an embedded node, which applies backpressure to the senders. Raises `InputError`."""
     if options.mode is ModeChoice.PULL:
@@ -63,7 +103,7 @@ async def subscribe_embedded(options: SubscribeOptions, settings: ConduitNodeSet
             echo(f"(samples may be missing: peer {event.peer_id.hex()} {event.change.value})", err=True)
 
     with _edge_errors(), printer.reporting_surplus():
-        async with Node(settings, on_peer=report_gap) as node:
+        async with _embedded_node(settings, report_gap) as node:
             timer = asyncio.get_running_loop().call_later(settings.discovery_timeout, _report_if_alone, node)
             try:
                 async for delivery in node.subscribe(options.pattern, history=options.history):
@@ -91,7 +131,7 @@ async def publish_embedded(
         raise InputError("--congestion spill needs a service", "Omit --join, or choose another congestion policy.")
     counts = PublishCounts()
     with _edge_errors():
-        async with Node(settings) as node:
+        async with _embedded_node(settings) as node:
             publisher = node.publisher(
                 options.uri,
                 reliable=options.reliable,
@@ -129,6 +169,9 @@ async def _wait_for_subscriber(node: Node, publisher: Publisher, options: Publis
     obstacle = await wait_for_subscribers(check, options.wait_seconds)
     if not publisher.matched:
         found = f"none of {len(node.peers)} peers subscribed to {options.uri}" if node.peers else "no peer was found"
-        raise InputError(f"{found} within {options.wait_seconds:g} s", "Check --join, or increase --wait.")
+        remedy = "Check --join, or increase --wait."
+        if node.settings.peer_id:
+            remedy = "Check --join, and the key and the rights of the device, or increase --wait."
+        raise InputError(f"{found} within {options.wait_seconds:g} s", remedy)
     if obstacle:
         raise IncompleteError(f"nothing was published, because {obstacle}")

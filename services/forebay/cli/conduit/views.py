@@ -11,6 +11,7 @@ from forebay.cli.options import Output
 from forebay.cli.output import enum_name, message_to_dict, print_json, print_json_line, print_table
 from forebay.cli.terminal import echo
 from forebay.client.conduitservice import ConduitClient
+from forebay.conduit.peer_labels import device_label
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.errors import ServiceError
 from forebay.util.plurals import Count
@@ -25,7 +26,7 @@ KINDS = {
     KindChoice.SELECTION: pb.DECLARATION_KIND_SELECTION,
     KindChoice.LIVELINESS: pb.DECLARATION_KIND_LIVELINESS,
 }
-PEER_COLUMNS = ("peer", "address", ">lease", "since", ">unacknowledged", ">rtt", "extras")
+PEER_COLUMNS = ("peer", "address", ">lease", "since", ">unacknowledged", ">rtt", "device", "extras")
 
 
 async def show_peers(address: str, tls: Path | None, output: Output) -> None:
@@ -64,7 +65,16 @@ def peer_row(peer: pb.PeerStatus) -> tuple[object, ...]:
     lease = f"{peer.lease.ToMilliseconds() / 1000:g} s" if peer.HasField("lease") else "unlimited"
     extras = " ".join(peer.extras)
     rtt = f"{peer.round_trip.ToMicroseconds() / 1000:.1f} ms" if peer.HasField("round_trip") else ""
-    return (peer.peer_id.hex(), peer.address, lease, peer.since.ToJsonString(), peer.unacknowledged, rtt, extras)
+    return (
+        peer.peer_id.hex(),
+        peer.address,
+        lease,
+        peer.since.ToJsonString(),
+        peer.unacknowledged,
+        rtt,
+        device_label(peer),
+        extras,
+    )
 
 
 async def watch_peers(address: str, tls: Path | None, output: Output) -> None:

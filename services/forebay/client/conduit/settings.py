@@ -48,7 +48,7 @@ class ConduitNodeSettings:
     max_peers: int = 256
     """Maximum number of peers."""
     peer_id: bytes = b""
-    """This node's ID, 1 to 16 bytes. If empty, a random ID is used."""
+    """This node's ID, 1 to 16 bytes. If empty, a random ID is used. A device with its own key must use its name."""
     conduits: tuple[ConduitSettings, ...] = (ConduitSettings(), ConduitSettings())
     """Settings of the multicast conduits, by number."""
     unicast: ConduitSettings = field(default_factory=lambda: ConduitSettings(window_bytes=65536))

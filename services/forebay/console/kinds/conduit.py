@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 from forebay.client.conduitservice.client import ConduitClient
+from forebay.conduit.peer_labels import device_label
 from forebay.console.formats import enum_label, format_time
 from forebay.console.forms import BODY, ENCODING, Field
 from forebay.console.kind import Action, Call, Kind
@@ -101,13 +102,14 @@ def sessions(item: Item, snapshot: Snapshot) -> Iterator[Table]:
         return
     rows: list[list[Cell]] = [
         [
-            *(Code(each.address), Code(each.peer_id.hex()), format_time(each.since.seconds)),
+            *(Code(each.address), Code(each.peer_id.hex()), device_label(each), format_time(each.since.seconds)),
             Number(each.round_trip.ToMicroseconds() / 1e6 if each.HasField("round_trip") else None, "seconds"),
             each.unacknowledged,
         ]
         for each in item.data.peers
     ]
-    yield Table("Sessions", ["Address", "Peer ID", "Since", ">Round trip", ">Unacked"], rows, "No peer is connected.")
+    columns = ["Address", "Peer ID", "Device", "Since", ">Round trip", ">Unacked"]
+    yield Table("Sessions", columns, rows, "No peer is connected.")
 
 
 async def declarations(call: Call) -> Table:

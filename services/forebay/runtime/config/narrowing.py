@@ -4,6 +4,7 @@ from collections.abc import Callable, Container, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
+from forebay.api.device_keys import common_keys
 from forebay.api.errors import SecretError
 from forebay.api.manifests import identify, read_object
 from forebay.api.narrowing.services import narrowed_service
@@ -74,7 +75,20 @@ class _Narrowing:
             value = (self.stated.secrets.get(name) or {}).get(reference.key)
             if value is not None and path[:3] == ("spec", "listeners", "nntp"):
                 self.secrets.setdefault(name, {})[reference.key] = value
+            if path[:3] == ("spec", "authentication", "devices"):
+                self._narrow_key_file(name, reference.key)
         return _with_changes(manifest, reading.resource, service)
+
+    def _narrow_key_file(self, name: str, key: str) -> None:
+        """Keep only the devices that a ConduitNode's key file still lists."""
+        stated = self.stated.secrets.get(name, {} if self.stated.is_complete else None)
+        previous = self.secrets.get(name, {}).get(key)
+        if stated is None or previous is None:
+            return
+        if key in stated:
+            self.secrets[name][key] = Secret(common_keys(previous.reveal(), stated[key].reveal()))
+        else:
+            del self.secrets[name][key]
 
     def hosts(self, store: Identity) -> set[str]:
         """Return the virtual hosts that the Store keeps."""

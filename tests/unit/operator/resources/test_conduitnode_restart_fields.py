@@ -41,6 +41,7 @@ CHANGES = {
     "unicastByPeer": [{"peerId": "0a"}],
     "extras": {"history": False},
     "authentication.keys": KEYS,
+    "authentication.devices": [{"name": "legacy", "networks": ["192.0.2.0/28"]}],
     "authentication.tolerance": "9s",
     "congestion": {"policy": "drop"},
     "spillRef": {"name": "main"},

@@ -657,7 +657,7 @@ class GetNodeResponse(_message.Message):
     def __init__(self, peer_id: _Optional[bytes] = ..., peers: _Optional[_Iterable[_Union[PeerStatus, _Mapping]]] = ..., resources: _Optional[int] = ..., undelivered: _Optional[int] = ..., address: _Optional[str] = ..., stream_address: _Optional[str] = ..., group: _Optional[str] = ..., clients: _Optional[int] = ..., publishers: _Optional[int] = ..., subscribers: _Optional[int] = ..., published: _Optional[int] = ..., delivered: _Optional[int] = ..., spilled: _Optional[int] = ..., refused_datagrams: _Optional[int] = ..., lost: _Optional[int] = ..., unmatched: _Optional[int] = ..., suspended: _Optional[int] = ...) -> None: ...
 
 class PeerStatus(_message.Message):
-    __slots__ = ("peer_id", "address", "lease", "since", "extras", "unacknowledged", "round_trip")
+    __slots__ = ("peer_id", "address", "lease", "since", "extras", "unacknowledged", "round_trip", "device", "authenticated")
     PEER_ID_FIELD_NUMBER: _ClassVar[int]
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
     LEASE_FIELD_NUMBER: _ClassVar[int]
@@ -665,6 +665,8 @@ class PeerStatus(_message.Message):
     EXTRAS_FIELD_NUMBER: _ClassVar[int]
     UNACKNOWLEDGED_FIELD_NUMBER: _ClassVar[int]
     ROUND_TRIP_FIELD_NUMBER: _ClassVar[int]
+    DEVICE_FIELD_NUMBER: _ClassVar[int]
+    AUTHENTICATED_FIELD_NUMBER: _ClassVar[int]
     peer_id: bytes
     address: str
     lease: _duration_pb2.Duration
@@ -672,7 +674,9 @@ class PeerStatus(_message.Message):
     extras: _containers.RepeatedScalarFieldContainer[str]
     unacknowledged: int
     round_trip: _duration_pb2.Duration
-    def __init__(self, peer_id: _Optional[bytes] = ..., address: _Optional[str] = ..., lease: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., extras: _Optional[_Iterable[str]] = ..., unacknowledged: _Optional[int] = ..., round_trip: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ...) -> None: ...
+    device: str
+    authenticated: bool
+    def __init__(self, peer_id: _Optional[bytes] = ..., address: _Optional[str] = ..., lease: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., since: _Optional[_Union[datetime.datetime, _timestamp_pb2.Timestamp, _Mapping]] = ..., extras: _Optional[_Iterable[str]] = ..., unacknowledged: _Optional[int] = ..., round_trip: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., device: _Optional[str] = ..., authenticated: _Optional[bool] = ...) -> None: ...
 
 class SubscriptionStatus(_message.Message):
     __slots__ = ("name", "uri", "incarnation", "max_samples", "max_bytes", "overflow", "samples", "payload_bytes", "acknowledged", "dropped", "consumed", "problem", "stored", "max_stored_bytes", "stored_bytes")

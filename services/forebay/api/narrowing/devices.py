@@ -1,0 +1,56 @@
+"""Narrows the rules for the devices of a ConduitNode."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from forebay.api.narrowing.stated import stated_field
+from forebay.api.v1alpha1.conduitnode import MAX_DEVICE_PATTERNS, Authentication, ConduitNode, DeviceRule
+
+
+def with_stated_devices(node: ConduitNode, spec: Any) -> ConduitNode:
+    """Return a node whose devices have only the rights that a spec of any form also gives them."""
+    previous = node.spec.authentication
+    if previous is None or not previous.devices or not isinstance(spec, Mapping):
+        return node
+    stated = stated_field(Authentication, spec.get("authentication"), "devices", previous.devices)
+    common = tuple(_common_rules(previous.devices, stated or ()))
+    if common == previous.devices:
+        return node
+    authentication = previous.model_copy(update={"devices": common or None})
+    return node.model_copy(update={"spec": node.spec.model_copy(update={"authentication": authentication})})
+
+
+def _common_rules(previous: Sequence[DeviceRule], stated: Sequence[DeviceRule]) -> Iterator[DeviceRule]:
+    by_name = {each.name: each for each in stated}
+    for old in previous:
+        new = by_name.get(old.name)
+        if new is None or new.keys_from != old.keys_from:
+            continue
+        changes = {
+            "publish": _common_patterns(old.publish, new.publish),
+            "subscribe": _common_patterns(old.subscribe, new.subscribe),
+        }
+        if old.networks:
+            changes["networks"] = tuple(each for each in old.networks if each in (new.networks or ()))
+        if old.keys_from or changes["networks"]:
+            yield old.model_copy(update=changes)
+
+
+def _common_patterns(previous: Sequence[str], stated: Sequence[str]) -> tuple[str, ...]:
+    found = []
+    for old in previous:
+        is_kept = any(_covers(new, old) for new in stated)
+        found += [old] if is_kept else [new for new in stated if _covers(old, new)]
+    return tuple(dict.fromkeys(found))[:MAX_DEVICE_PATTERNS]
+
+
+def _covers(wide: str, narrow: str) -> bool:
+    """Return whether a pattern is certain to match all that another does. Only whole segments are compared."""
+    outer, inner = wide.split("/"), narrow.split("/")
+    if outer[-1] == "**" and len(inner) >= len(outer):
+        outer, inner = outer[:-1], inner[: len(outer) - 1]
+    if len(outer) != len(inner):
+        return False
+    return all(
+        first == second or (first == "*" and "**" not in second) for first, second in zip(outer, inner, strict=True)
+    )

@@ -1,0 +1,64 @@
+"""Turns the rules in `spec.authentication.devices` and their key files into the devices that a node admits."""
+
+from __future__ import annotations
+
+from ipaddress import ip_network
+from typing import TYPE_CHECKING
+
+from forebay.api.device_keys import read_device_keys
+from forebay.api.v1alpha1.conduitnode import PLACEHOLDER
+from forebay.protocols.conduit.device import Device, Right
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Sequence
+
+    from forebay.api.device_keys import DeviceKeys
+    from forebay.api.v1alpha1 import ConduitNode, SecretReference
+    from forebay.api.v1alpha1.conduitnode import DeviceRule
+    from forebay.runtime.config.document import ConfigDocument
+
+
+def device_keys(node: ConduitNode, document: ConfigDocument) -> DeviceKeys:
+    """Read the key files of a node. A missing one is empty."""
+
+    def read(reference: SecretReference) -> str | None:
+        value = document.secrets.get(f"{node.metadata.namespace}/{reference.name}", {}).get(reference.key)
+        return None if value is None else value.reveal()
+
+    return read_device_keys(node.spec, read)
+
+
+def check_key_files(node: ConduitNode, document: ConfigDocument) -> None:
+    """Raise `FieldError` if a key file is missing."""
+    for position, rule in enumerate(_rules(node)):
+        if rule.keys_from:
+            reference, field = rule.keys_from.secret_ref, f"spec.authentication.devices[{position}].keysFrom.secretRef"
+            document.referenced(node.metadata.namespace, reference.name, reference.key, field)
+
+
+def admitted_devices(node: ConduitNode, document: ConfigDocument) -> list[Device]:
+    """Return one device for each key, and one for each rule with networks."""
+    keyed = device_keys(node, document).rules
+    devices = [Device(name, *_rights(name, rules), key=key.encode()) for (name, key), rules in keyed.items()]
+    for rule in _rules(node):
+        if rule.networks:
+            networks = tuple(ip_network(each, strict=False) for each in rule.networks)
+            devices.append(Device(rule.name, *_rights(rule.name, [rule]), networks=networks))
+    return devices
+
+
+def _rules(node: ConduitNode) -> Sequence[DeviceRule]:
+    authentication = node.spec.authentication
+    return (authentication.devices or ()) if authentication else ()
+
+
+def _rights(name: str, rules: Sequence[DeviceRule]) -> tuple[Right, Right]:
+    """Return the rights to publish and to subscribe."""
+    publish = _right(name, (pattern for rule in rules for pattern in rule.publish))
+    subscribe = _right(name, (pattern for rule in rules for pattern in rule.subscribe))
+    return publish, subscribe
+
+
+def _right(name: str, patterns: Iterable[str]) -> Right:
+    # Sorted, so that a new order is no change and ends no session.
+    return Right(tuple(sorted({each.replace(PLACEHOLDER, name) for each in patterns})))

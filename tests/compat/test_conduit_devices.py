@@ -1,0 +1,146 @@
+"""An embedded node of the last release is a device with its own key, and a pod of that release admits no device."""
+
+import asyncio
+import json
+import os
+import sys
+from asyncio.subprocess import PIPE
+from contextlib import AsyncExitStack
+
+import pytest
+
+from compat.released_code import extract
+from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from support.conduit.devices import key_of, with_devices
+from support.conduit.server import ConduitServer
+
+pytestmark = pytest.mark.slow
+
+WITHOUT_DEVICES = "0aecfc50"
+"""Release 0.9.0."""
+
+DEVICE = """
+import asyncio, json, sys, time
+import forebay
+from forebay.client.conduit import ConduitNodeSettings, Node, ResourceRefusedError
+from forebay.protocols.conduit.wire.messages import SubscriptionMode
+
+async def main():
+    assert forebay.__file__.startswith(sys.argv[1])
+    settings = ConduitNodeSettings(
+        listen="udp/127.0.0.1:0", peers=(sys.argv[2],), lease=60.0, peer_id=b"oven", keys={1: sys.argv[3].encode()},
+        discovery_timeout=600,
+    )
+    seen, got, pulled, replies, result = set(), [], [], [], {}
+    async with Node(settings, on_declaration=lambda event: event.peer_id and seen.add(event.uri)) as node:
+        participant = node.participant
+        own, other = node.publisher("/plant/oven/temp"), node.publisher("/plant/kiln/temp")
+        numbered = node.publisher(7)
+        node.subscribe("/commands/*/*", lambda delivery: got.extend(map(bytes.decode, delivery.payloads)), history=1)
+        puller = participant.declare_subscriber(
+            "/commands/**", lambda delivery: pulled.extend(each.decode() for each in delivery.payloads),
+            time.monotonic(), mode=SubscriptionMode.PULL,
+        )
+        participant.declare_queryable("/**", lambda _: [("/plant/kiln/state", b"kiln"), ("/plant/oven/state", b"oven")])
+        node.token("/plant/kiln/alive"), node.token("/plant/oven/alive")
+        await other.write([b"forged"])
+        await numbered.write([b"forged"])
+        await own.deliver([b"180"])
+        await node.drained()
+        result["unmatched"] = [own.unmatched, other.unmatched, numbered.unmatched]
+        try:
+            await node.resource("/commands/kiln/set")
+        except ResourceRefusedError:
+            result["refused"] = True
+        for uri in ("/commands/kiln/state", "/commands/oven/state"):
+            participant.query(uri, b"", time.monotonic(), replies.append, deadline=600)
+        node.advance()
+        while sum(each.final for each in replies) < 2 or "old oven" not in got:
+            await asyncio.sleep(0.01)
+        print("ready", flush=True)
+        while "new oven" not in pulled or "new oven" not in got:
+            participant.pull(puller, time.monotonic())
+            node.advance()
+            await asyncio.sleep(0.05)
+        result["replies"] = [each.uri for each in replies if not each.final]
+        result["unanswered"] = sum(bool(each.unanswered) for each in replies)
+        print(json.dumps(result | {"got": got, "pulled": pulled, "seen": sorted(seen)}), flush=True)
+        await node.until(lambda: not node.peers)
+
+asyncio.run(main())
+"""
+
+POD = """
+import json, sys
+from forebay.api.manifests import read_objects
+[parsed] = read_objects(json.loads(sys.argv[2]))
+print(json.dumps([len(parsed.violations), len(parsed.resource.spec.authentication.keys), parsed.warnings]))
+"""
+
+
+@pytest.fixture
+def run_released(tmp_path):
+    released = str(extract(WITHOUT_DEVICES, tmp_path, "services") / "services")
+
+    def run(program, *arguments):
+        environment = os.environ | {"PYTHONPATH": released}
+        return asyncio.create_subprocess_exec(
+            sys.executable, "-c", program, released, *arguments, env=environment, stdout=PIPE
+        )
+
+    return run
+
+
+async def test_released_node_has_exactly_the_rights_of_its_device_until_it_is_revoked(run_released, tmp_path):
+    async def answer(query):
+        return [("/commands/kiln/state", b"kiln"), ("/commands/oven/state", b"oven")]
+
+    plant = with_devices(ConduitServer(tmp_path, "plant", resources=[{"uri": "/plant/kiln/flow", "id": 7}]), "oven")
+    async with AsyncExitStack() as stack:
+        stack.push_async_callback(plant.close)
+        await plant.start()
+        client = await stack.enter_async_context(plant.client())
+        attachment = await stack.enter_async_context(client.attach("test"))
+        readings = await attachment.subscribe("/plant/**")
+        await attachment.answer("/commands/**", answer)
+        publishers = {}
+        for name in ("kiln", "oven"):
+            await attachment.token(f"/commands/{name}/alive")
+            publishers[name] = await attachment.publisher(f"/commands/{name}/set", history=1)
+            await publishers[name].publish([f"old {name}".encode()])
+
+        device = await run_released(DEVICE, plant.locator, key_of("oven"))
+        stack.push_async_callback(device.wait)
+        stack.callback(lambda: device.returncode is None and device.kill())
+        assert await device.stdout.readline() == b"ready\n"
+        delivery = await anext(readings)
+        assert (delivery.uri, list(delivery.samples), delivery.peer_id) == ("/plant/oven/temp", [b"180"], b"oven")
+        assert [each.uri async for response in client.query("/plant/**") for each in response.replies] == [
+            "/plant/oven/state"
+        ]
+        assert [
+            each.uri async for each in client.declarations(peer_id=b"oven", kind=pb.DECLARATION_KIND_LIVELINESS)
+        ] == ["/plant/oven/alive"]
+        for name, publisher in publishers.items():
+            await publisher.publish([f"new {name}".encode()])
+
+        result = json.loads(await device.stdout.readline())
+        seen = result.pop("seen")
+        assert "/commands/oven/alive" in seen
+        assert not any("kiln" in uri for uri in seen)
+        assert result.pop("got") == ["old oven", "new oven"]
+        assert result == {
+            "unmatched": [0, 1, 1],
+            "refused": True,
+            "replies": ["/commands/oven/state"],
+            "unanswered": 1,
+            "pulled": ["new oven"],
+        }
+        await with_devices(plant).applied()
+        assert await device.wait() == 0
+
+
+async def test_released_pod_keeps_its_shared_keys_and_ignores_the_devices(run_released, tmp_path):
+    manifests = with_devices(ConduitServer(tmp_path, "plant"), "oven").manifests()
+    output, _ = await (await run_released(POD, json.dumps(manifests))).communicate()
+    assert json.loads(output) == [0, 1, ["spec.authentication.devices: is unknown to this version and was ignored"]]

@@ -1,0 +1,126 @@
+"""The rules and key files of a ConduitNode's devices, the warnings about them, and what a held change leaves."""
+
+import re
+from itertools import product
+
+import pytest
+
+from forebay.api import Manifests
+from forebay.api.device_keys import common_keys, parse_key_file, read_device_keys
+from forebay.api.manifests import read_object
+from forebay.api.narrowing.services import narrowed_service
+from forebay.api.v1alpha1 import API_VERSION
+from forebay.api.v1alpha1.conduitnode import DevicePattern
+from forebay.hosting.defaults import cluster_risks
+from forebay.protocols.conduit.uri.syntax import uri_error
+
+SHARED, FIRST, SECOND, THIRD = (letter * 16 for letter in "sabc")
+KEYS = [{"id": 1, "keyFrom": {"secretRef": {"name": "keys", "key": "shared"}}}]
+OVENS = {"name": "ovens", "keysFrom": {"secretRef": {"name": "keys", "key": "ovens"}}}
+LEGACY = {"name": "legacy", "networks": ["192.0.2.0/28", "198.51.100.0/28"]}
+
+
+def spec(*rules, **more):
+    return {"authentication": {"keys": KEYS, "devices": list(rules)}, **more}
+
+
+def read(value):
+    return read_object({"apiVersion": API_VERSION, "kind": "ConduitNode", "metadata": {"name": "a"}, "spec": value})
+
+
+def keys_of(text, *rules):
+    values = {"shared": SHARED, "ovens": text}
+    return read_device_keys(read(spec(*rules or [OVENS])).resource.spec, lambda each: values[each.key])
+
+
+def test_comments_and_spaces_around_a_line_are_skipped():
+    assert parse_key_file(f"# ovens\n\n  oven-1:{FIRST}:x\r\n") == ([(3, "oven-1", f"{FIRST}:x")], [])
+
+
+@pytest.mark.parametrize(
+    ("line", "problem"),
+    [
+        (THIRD, "no colon"),
+        (f":{THIRD}", "name is invalid"),
+        (f"a/*:{THIRD}", "name is invalid"),
+        (f"{'n' * 17}:{THIRD}", "name is invalid"),
+        (f"kiln:{THIRD[1:]}", "key is invalid"),
+        (f"kiln:{THIRD * 4}c", "key is invalid"),
+        (f"kiln:{SHARED}", "have all rights"),
+        (f"kiln:{FIRST}", "also that of oven"),
+        (f"oven:{THIRD}", "already has 2 keys"),
+    ],
+)
+def test_invalid_line_is_ignored_and_named_without_its_key(line, problem):
+    found = keys_of(f"oven:{FIRST}\noven:{SECOND}\n{line}")
+    assert list(found.rules) == [("oven", FIRST), ("oven", SECOND)]
+    [warning] = map(str, found.warnings)
+    assert warning.startswith("spec.authentication.devices[0].keysFrom: 1 line is ignored, such as line 3: ")
+    assert problem in warning
+    assert not re.search(r"(\w)\1{7}", warning)
+
+
+def test_key_in_two_rules_has_both():
+    found = keys_of(f"oven:{FIRST}", OVENS, OVENS | {"name": "more"})
+    assert [rule.name for rule in found.rules["oven", FIRST]] == ["ovens", "more"]
+
+
+@pytest.mark.parametrize(("limit", "is_warned"), [(256, True), (299, True), (300, False)])
+def test_validate_names_the_limit_of_peers_if_more_devices_are_listed(limit, is_warned):
+    text = "".join(f"oven-{number}:{number:016}\n" for number in range(300))
+    manifests = Manifests((read(spec(OVENS, limits={"peers": limit})).resource,), {"default/keys": {"ovens": text}})
+    warnings = [str(each.violation) for each in cluster_risks(manifests)]
+    assert [each.startswith("spec.limits.peers") and "at least 300" in each for each in warnings] == [True] * is_warned
+
+
+@pytest.mark.parametrize(
+    ("value", "field"),
+    [
+        (spec(OVENS, listeners={"multicast": {}}), "spec.authentication.devices"),
+        (spec(OVENS, OVENS), "spec.authentication.devices"),
+        (spec({"name": "a"}), "spec.authentication.devices[0]"),
+        (spec(OVENS | LEGACY), "spec.authentication.devices[0]"),
+        (spec(OVENS | {"publish": ["/{username}"]}), "spec.authentication.devices[0].publish[0]"),
+        ({"authentication": {"devices": [OVENS]}}, "spec.authentication.keys"),
+    ],
+)
+def test_invalid_rule_is_rejected(value, field):
+    assert read(value).violations[0].field.startswith(field)
+
+
+def test_accepted_patterns_are_exactly_those_that_a_node_can_use():
+    pattern = re.compile(DevicePattern.__metadata__[0].pattern)
+    for parts in (each for length in range(1, 6) for each in product(("/", "*", "?", "a", "{device}"), repeat=length)):
+        text = "".join(parts)
+        assert bool(pattern.fullmatch(text)) == (uri_error(text.replace("{device}", "a")) is None), text
+
+
+@pytest.mark.parametrize(
+    ("before", "stated", "common"),
+    [
+        (["/a/**"], ["/a/{device}/*", "/b"], ["/a/{device}/*"]),
+        (["/a/{device}/b"], ["/a/*/b"], ["/a/{device}/b"]),
+        (["/a/**"], ["/a/*"], ["/a/*"]),
+        (["/a"], ["/a/**"], []),
+        (["/*/b"], ["/a/*"], []),
+    ],
+)
+def test_held_change_leaves_the_rights_that_both_specs_give(before, stated, common):
+    node = read(spec(OVENS | {"publish": before, "subscribe": before})).resource
+    invalid = spec(OVENS | {"publish": stated, "subscribe": stated}, LEGACY, lease="never")
+    [rule] = narrowed_service(node, invalid).spec.authentication.devices
+    assert list(rule.publish) == list(rule.subscribe) == common
+
+
+def test_held_change_removes_rules_and_networks():
+    node = read(spec(OVENS, LEGACY)).resource
+    [rule] = narrowed_service(
+        node, spec(LEGACY | {"networks": ["192.0.2.0/28", "10.0.0.0/8"]})
+    ).spec.authentication.devices
+    assert rule.networks == ("192.0.2.0/28",)
+    assert narrowed_service(node, {"authentication": {"keys": KEYS}}).spec.authentication.devices is None
+    assert narrowed_service(node, {}) == node
+
+
+def test_held_key_file_replaces_and_removes_keys_but_adds_no_device():
+    assert common_keys(f"a:{FIRST}\nb:{SECOND}", f"a:{THIRD}\nc:{SECOND}") == f"a:{THIRD}\n"
