@@ -269,7 +269,11 @@ class DeclarationRegistry:
         remote = self._remote_state(peer)
         if isinstance(sample, Data) and sample.prid == 0:
             self.routing.open(remote, sample.rid)
-        return self.routing.recipients(remote, sample)
+        found = self.routing.recipients(remote, sample)
+        if peer.device and self.routing.names.resources.uri(found.rid) not in ("", found.uri):
+            # A subscriber that goes by the ID would take the sample for one of another resource.
+            return found._replace(rid=0)
+        return found
 
     def allows(self, peer: Peer, sample: Data | WriteData, uri: str) -> bool:
         """Return whether a peer may publish a sample that has this URI. A refusal is reported."""

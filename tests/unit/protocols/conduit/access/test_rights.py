@@ -287,6 +287,15 @@ def test_device_cannot_redefine_an_id_for_others():
     assert plant.hub.register.own.uri(selection) == ""
 
 
+def test_device_cannot_pass_off_its_sample_under_the_id_of_another_resource():
+    plant, oven = connected(["/plant/oven/**"])
+    plant.hub.define(URI, 7)
+    plant.hub.subscribe("/**")
+    own = Declare(0, False, True, 0, (ResourceDeclaration(7, "/plant/oven/a"),))
+    plant.send(oven, own, Data(0, True, False, 0, 7, None, PAYLOAD))
+    assert [(each.rid, each.uri) for each in plant.hub.deliveries] == [(0, "/plant/oven/a")]
+
+
 def test_device_cannot_withdraw_the_subscription_of_the_node():
     plant, oven = connected(["/**"])
     gateway = plant.start("gateway", b"gateway", SHARED)
