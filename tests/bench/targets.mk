@@ -119,6 +119,10 @@ bench-operator: venv ## Measure the operator: many Peerfeeds, and a Store of man
 bench-spark: venv ## Measure what compact-spill frees, and what it costs (SCALE=10 for the full sizes)
 	$(BENCH) bench.spark_bench $(ARGS)
 
+.PHONY: bench-driver
+bench-driver: venv ## Measure the share of a deletion and of a large compaction that stays on Spark's driver
+	$(BENCH) bench.driver_share_bench $(ARGS)
+
 .PHONY: bench-durable
 bench-durable: venv ## Measure the CPU time of publishing and consuming durable samples
 	$(BENCH) bench.durable_bench $(ARGS)

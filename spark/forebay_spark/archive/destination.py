@@ -12,8 +12,9 @@ from forebay_spark.archive.progress import Progress, QueueLayout
 from forebay_spark.archive.schemas.expressions import EvaluatorCache
 from forebay_spark.archive.schemas.rows import TableRows
 from forebay_spark.archive.sources import Source
-from forebay_spark.archive.tasks import MergeTask, RowTask, SparkRunner, TaskRunner, run_here
+from forebay_spark.archive.tasks import MergeTask, RowTask, SparkRunner, TaskRunner, run_here, task_errors
 from forebay_spark.errors import JobError
+from forebay_spark.runtime.connect import count_cores
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ArrowFiles, Storage, arrow_files, open_storage
 
@@ -52,8 +53,11 @@ class Destination:
 
     @property
     def cores(self) -> int:
-        """The number of tasks that can run at once."""
-        return self.spark.sparkContext.defaultParallelism if self.spark else 1
+        """The number of tasks that can run at once now. Raises as `SparkRunner` does."""
+        if not self.spark:
+            return 1
+        with task_errors(self.spark):
+            return count_cores(self.spark)
 
     def check_rules(self, rules: TableRows) -> None:
         """Raise `OptionError` unless Spark can evaluate the expressions and constraints."""

@@ -35,6 +35,7 @@ from forebay_spark.connector.schema import (
     SCHEMA,
 )
 from forebay_spark.errors import OptionError, StorageError
+from forebay_spark.runtime.connect import count_cores
 from forebay_spark.runtime.locations import Location, missing_file_problem
 from forebay_spark.storage import ArrowFiles, Storage, arrow_files, lacks_connector, open_storage
 
@@ -147,7 +148,7 @@ class Selection(NamedTuple):
     def _read_with_arrow(self, spark: SparkSession, schema: StructType) -> DataFrame:
         schema = schema.toNullable()
         columns = spark.createDataFrame([], schema).limit(0).toArrow().schema  # the same call in every Spark
-        tasks = min(len(self.files), spark.sparkContext.defaultParallelism * TASKS_PER_CORE) or 1
+        tasks = min(len(self.files), count_cores(spark) * TASKS_PER_CORE) or 1
         read = partial(_read_files, arrow_files(self.root), self.files, columns)
         return spark.range(0, len(self.files), numPartitions=tasks).mapInArrow(read, schema)
 

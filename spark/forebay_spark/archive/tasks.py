@@ -1,6 +1,7 @@
 """The tasks that write an archive's files. Their rows enter the JVM only if the table has SQL to evaluate."""
 
 import operator
+import pickle
 from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -12,7 +13,6 @@ from typing import TYPE_CHECKING, Any, Generic, NamedTuple, Protocol, TypeVar
 import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 import pyarrow.parquet as pq  # type: ignore[import-untyped]
-from py4j.protocol import Py4JError  # type: ignore[import-untyped]
 
 from forebay_spark.archive.columns import (
     LEVEL_BITS,
@@ -31,6 +31,7 @@ from forebay_spark.connector.partitions import RangePartition, read_partition
 from forebay_spark.connector.replay_marks import ReplayMarks
 from forebay_spark.connector.schema import DEAD_LETTER
 from forebay_spark.errors import JobError, SparkFailedError
+from forebay_spark.runtime.connect import Py4JError, has_jvm
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
 
@@ -65,7 +66,25 @@ class SparkRunner:
     def __call__(self, tasks: Sequence[Callable[[], T]]) -> list[T]:
         """Run the tasks as one Spark job. Raises `SparkFailedError` or `SparkStoppedError`."""
         with task_errors(self.spark):
+            if not has_jvm(self.spark):
+                return _run_as_frame(self.spark, tasks)
             return self.spark.sparkContext.parallelize(tasks, len(tasks)).map(operator.call).collect()
+
+
+def _run_as_frame(spark: "SparkSession", tasks: Sequence[Callable[[], T]]) -> list[T]:
+    """Run tasks through Spark Connect, which has no RDDs."""
+    from pyspark import cloudpickle
+
+    def run(batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
+        for row in (row for batch in batches for row in batch.to_pylist()):
+            result = pickle.loads(row["data"])()  # noqa: S301 - written by our own driver
+            yield pa.RecordBatch.from_pylist([row | {"data": pickle.dumps(result)}])
+
+    rows = pa.table({"number": range(len(tasks)), "data": list(map(cloudpickle.dumps, tasks))})
+    # From a single partition, the rows are dealt out evenly.
+    frame = spark.createDataFrame(rows).coalesce(1).repartition(len(tasks))
+    results = sorted(frame.mapInArrow(run, "number long, data binary").collect())
+    return [pickle.loads(data) for _, data in results]  # noqa: S301 - written by our own tasks
 
 
 @contextmanager
@@ -79,6 +98,8 @@ def task_errors(spark: "SparkSession") -> Iterator[None]:
 
 def has_stopped(spark: "SparkSession") -> bool:
     """Return whether a session was stopped, or its JVM has died."""
+    if not has_jvm(spark):
+        return bool(getattr(spark, "is_stopped", False))
     try:
         return bool(spark.sparkContext._jsc.sc().isStopped())
     except (OSError, Py4JError):

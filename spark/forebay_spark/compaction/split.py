@@ -5,10 +5,10 @@ changes reach the tasks that rewrite the segments. The tasks then share the pack
 """
 
 import pickle
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
@@ -21,7 +21,7 @@ from forebay.spill import SpillError
 from forebay.spill.compaction import KINDS, Input, Output, Plan
 from forebay_spark.compaction.columns import schema_ddl
 from forebay_spark.compaction.compaction import CHANGE, DROP_CODES, KEEP
-from forebay_spark.compaction.packer import Piece, pack_owner, stage_piece
+from forebay_spark.compaction.packer import PIECES_PER_CORE, Piece, pack_owner, stage_piece
 from forebay_spark.compaction.plans import serialize_plan
 from forebay_spark.compaction.rewriter import (
     Attempt,
@@ -30,7 +30,7 @@ from forebay_spark.compaction.rewriter import (
     combine,
 )
 from forebay_spark.compaction.stats import CompactionStats
-from forebay_spark.compaction.survey import examine_articles
+from forebay_spark.compaction.survey import Summary, examine_articles, summarize
 from forebay_spark.compaction.tokens import HEADER, OMITTED, SEQ
 from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
 from forebay_spark.sources.spill import FORMAT, SpillSource
@@ -39,6 +39,9 @@ READ_COLUMNS = ("kind", "segment", "position", "appended", "arrival", "seq", "tr
 ORDER = ("arrival", "seq", "position")
 BUCKET_MS = 10_000
 """Arrival times are grouped into buckets of this length, so that no task has to sort a whole backlog."""
+
+T = TypeVar("T")
+R = TypeVar("R")
 
 
 class SegmentRun(NamedTuple):
@@ -53,7 +56,9 @@ def compact_split(spark: SparkSession, owner: str, task: CompactionTask) -> Comp
     """Compact one owner. A failure is reported in the statistics."""
     spark.dataSource.register(SpillSource)
     with task.location.connect() as compactor:
-        examined = examine_articles(compactor, owner, task, partial(_attempt, spark, task))
+        examined = examine_articles(
+            compactor, owner, task, partial(_attempt, spark, task), partial(_summarize, spark, task)
+        )
         return pack_owner(compactor, owner, task, examined, partial(_stage_pieces, spark, task))
 
 
@@ -62,8 +67,24 @@ def _stage_pieces(spark: SparkSession, task: CompactionTask, plan: Plan, pieces:
         with task.location.connect() as compactor, collection_paused():
             return stage_piece(compactor, task, plan, piece)
 
+    return [output for outputs in _run_tasks(spark, stage, pieces) for output in outputs]
+
+
+def _summarize(spark: SparkSession, task: CompactionTask, segments: Sequence[Input]) -> Iterator[Summary | None]:
+    def read(run: SegmentRun) -> Summary | None:
+        with task.location.connect() as compactor, collection_paused():
+            return summarize(compactor, run.segments, task.limits)
+
+    tasks = task.concurrency * PIECES_PER_CORE
+    runs = list(_runs_of(segments, min(task.task_bytes, sum(each.bytes for each in segments) // tasks)))
+    # Several jobs, because the first finding ends the survey, and Spark limits the results of one job.
+    for start in range(0, len(runs), 2 * tasks):
+        yield from _run_tasks(spark, read, runs[start : start + 2 * tasks])
+
+
+def _run_tasks(spark: SparkSession, work: Callable[[T], R], items: Sequence[T]) -> list[R]:
     try:
-        return spark.sparkContext.parallelize(pieces, len(pieces)).flatMap(stage).collect()
+        return spark.sparkContext.parallelize(items, len(items)).map(work).collect()
     except SPARK_FAILURES as error:
         raise SpillError(root_cause(error)) from error
 
@@ -71,14 +92,18 @@ def _stage_pieces(spark: SparkSession, task: CompactionTask, plan: Plan, pieces:
 def segment_runs(plan: Plan, max_bytes: int) -> Iterator[SegmentRun]:
     """Divide a plan's inputs into runs of at most `max_bytes`. A larger segment is a run of its own."""
     for kind in KINDS:
-        run = SegmentRun(0, ())
-        for segment in plan.of(kind):
-            if run.segments and sum(each.bytes for each in run.segments) + segment.bytes > max_bytes:
-                yield run
-                run = SegmentRun(run.first_position + sum(each.entries for each in run.segments), ())
-            run = run._replace(segments=(*run.segments, segment))
-        if run.segments:
+        yield from _runs_of(plan.of(kind), max_bytes)
+
+
+def _runs_of(segments: Sequence[Input], max_bytes: int) -> Iterator[SegmentRun]:
+    run = SegmentRun(0, ())
+    for segment in segments:
+        if run.segments and sum(each.bytes for each in run.segments) + segment.bytes > max_bytes:
             yield run
+            run = SegmentRun(run.first_position + sum(each.entries for each in run.segments), ())
+        run = run._replace(segments=(*run.segments, segment))
+    if run.segments:
+        yield run
 
 
 def _attempt(spark: SparkSession, task: CompactionTask, plan: Plan) -> Attempt:

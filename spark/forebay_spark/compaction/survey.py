@@ -4,10 +4,11 @@ Sorting and removing duplicates need all entries in one task's memory, or a shuf
 keeps only a digest of each message ID.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from hashlib import blake2b
+from typing import NamedTuple
 
 import numpy as np
 
@@ -24,14 +25,37 @@ from forebay_spark.compaction.stats import CompactionStats
 from forebay_spark.compaction.tokens import clamp_to_int64, identity, parse_headers
 
 
+class Summary(NamedTuple):
+    """Consecutive entries that are valid and sorted, and none of which is too old."""
+
+    ends: list[bytes]
+    """The first and the last, if there are any."""
+    digests: bytes
+
+
+Summarize = Callable[[Sequence[Input]], Iterable[Summary | None]]
+"""Divides segments into consecutive runs, and yields the result of `summarize` for each."""
+
+
 def examine_articles(
-    compactor: Compactor, owner: str, task: CompactionTask, rewrite: Callable[[Plan], Attempt]
+    compactor: Compactor,
+    owner: str,
+    task: CompactionTask,
+    rewrite: Callable[[Plan], Attempt],
+    distribute: Summarize | None = None,
 ) -> CompactionStats | None:
-    """Run `rewrite` on the segments that need it, and return the statistics; None if the entries are no articles."""
+    """Run `rewrite` on the segments that need it, and return the statistics; None if the entries are no articles.
+
+    `distribute` reads the segments in other tasks.
+    """
 
     def attempt(plan: Plan) -> Attempt:
         # Without packing, it is also the rewriting that merges small streams.
-        kinds = [kind for kind in KINDS if not plan.reader or needs_rewriting(compactor, plan.of(kind), task.limits)]
+        kinds = [
+            kind
+            for kind in KINDS
+            if not plan.reader or needs_rewriting(compactor, plan.of(kind), task.limits, distribute)
+        ]
         return rewrite(replace(plan, inputs=tuple(each for each in plan.inputs if each.kind in kinds)))
 
     if not task.has_articles:
@@ -39,7 +63,9 @@ def examine_articles(
     return compact_with_retries(compactor, owner, task, attempt, partial(inputs_to_examine, compactor, task.limits))
 
 
-def needs_rewriting(compactor: Compactor, segments: Sequence[Input], limits: CompactionLimits) -> bool:
+def needs_rewriting(
+    compactor: Compactor, segments: Sequence[Input], limits: CompactionLimits, distribute: Summarize | None = None
+) -> bool:
     """Return whether segments of one kind exceed a limit, or have entries that are corrupt, unsorted or duplicates."""
     if any(each.packed for each in segments):  # They are examined only for a limit.
         return True
@@ -47,15 +73,27 @@ def needs_rewriting(compactor: Compactor, segments: Sequence[Input], limits: Com
         return True
     digests = bytearray()
     previous: list[bytes] = []
-    for segment in segments:
-        for _, entries in compactor.entries(segment, READ_BATCH):
-            if count_corrupt(entries) or not _is_sorted_from([*previous, *entries], limits.oldest or 0):
-                return True
-            digests += b"".join([blake2b(identity(entry), digest_size=8).digest() for entry in entries])
-            previous = entries[-1:]
+    for summary in distribute(segments) if distribute else [summarize(compactor, segments, limits)]:
+        if summary is None or (summary.ends and not _is_sorted_from([*previous, *summary.ends], 0)):
+            return True
+        digests += summary.digests
+        previous = summary.ends[-1:] or previous
     numbers = np.frombuffer(digests, np.uint64)
     numbers.sort()
     return bool((numbers[1:] == numbers[:-1]).any())
+
+
+def summarize(compactor: Compactor, segments: Sequence[Input], limits: CompactionLimits) -> Summary | None:
+    """Read consecutive segments. Return None as soon as they show that they need rewriting."""
+    digests = bytearray()
+    ends: list[bytes] = []
+    for segment in segments:
+        for _, entries in compactor.entries(segment, READ_BATCH):
+            if count_corrupt(entries) or not _is_sorted_from([*ends[-1:], *entries], limits.oldest or 0):
+                return None
+            digests += b"".join([blake2b(identity(entry), digest_size=8).digest() for entry in entries])
+            ends = [(ends or entries)[0], entries[-1]]
+    return Summary(ends, bytes(digests))
 
 
 def _is_sorted_from(entries: Sequence[bytes], oldest: int) -> bool:

@@ -41,9 +41,10 @@ def start_session(builder: "SparkSession.Builder | None" = None) -> "SparkSessio
 
 def register(spark: "SparkSession") -> None:
     """Make the formats `forebay.store` and `forebay.table` available in a session."""
+    from forebay_spark.runtime.connect import count_cores
+
     # Spark plans a source in a process that has no session, so the class must carry the number of cores there.
-    context = getattr(spark, "sparkContext", None)  # Spark Connect has none
-    cores = context.defaultParallelism if context else 1
+    cores = count_cores(spark)
     for source in (StoreSource, TableSource):
         spark.dataSource.register(type(source.__name__, (source,), {"cores": cores}))
 

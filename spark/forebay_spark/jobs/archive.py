@@ -86,7 +86,6 @@ def archive(
         opened,
         options.max_rows_per_batch,
         not options.allow_data_loss,
-        destination.cores,
         several_stores,
         options.include_replays,
         options.clear_gaps_until,

@@ -28,6 +28,7 @@ from forebay_spark.compaction.split import compact_split
 from forebay_spark.compaction.stats import CompactionStats, failure_stats, stored_bytes_values
 from forebay_spark.compaction.subscriptions import find_subscriptions, pack_subscriptions
 from forebay_spark.runtime.arguments import size
+from forebay_spark.runtime.connect import count_cores
 from forebay_spark.runtime.progress import progress
 from forebay_spark.runtime.result import JobResult
 
@@ -64,11 +65,10 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 def run(options: argparse.Namespace, spark: "SparkSession") -> JobResult:
     """Compact all owners at all locations. Raises `SpillError`, or `OSError` if the URL file cannot be read."""
     limits = CompactionLimits(_oldest(options.max_age), options.max_bytes)
-    cores = spark.sparkContext.defaultParallelism
     stats = CompactionStats()
     for location in parse_locations(options):
         task = CompactionTask(
-            location, limits, options.rotate_bytes, options.task_bytes, cores, options.keep_message_ids
+            location, limits, options.rotate_bytes, options.task_bytes, count_cores(spark), options.keep_message_ids
         )
         backlogs = seal_owners(task)
         subscriptions = find_subscriptions(location)
@@ -109,7 +109,7 @@ def _distribute(
 ) -> CompactionStats:
     """Divide backlogs among tasks, each of which calls `compact` with its share."""
     context = spark.sparkContext
-    groups = balance_groups(sizes, context.defaultParallelism * TASKS_PER_CORE)
+    groups = balance_groups(sizes, count_cores(spark) * TASKS_PER_CORE)
     if not groups:
         return CompactionStats()
     done = context.accumulator(0)
@@ -131,7 +131,7 @@ def _compact_large(spark: "SparkSession", owners: Sequence[str], task: Compactio
         return stats
     with progress("large owners", len(owners), lambda: stats.owners + stats.failed):
         for owner in owners:
-            stats += compact_split(spark, owner, task)
+            stats += compact_split(spark, owner, replace(task, concurrency=count_cores(spark)))
     return stats
 
 

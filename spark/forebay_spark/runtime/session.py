@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 from forebay.runtime.network.proxy import no_proxy_variables
 from forebay.runtime.object_storage.access import endpoint_from_environment
 from forebay_spark.errors import OptionError, SparkFailedError
+from forebay_spark.runtime.connect import HAS_PY4J
 from forebay_spark.runtime.java import java_home
 from forebay_spark.runtime.s3_libraries import extra_jars, spark_jars
 
@@ -46,6 +47,8 @@ JVM_OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
 """Python does most of the work on the same cores, so the optimizing JIT and parallel GC would only slow it down."""
 SUBMIT_VARIABLE = "PYSPARK_GATEWAY_PORT"
 """Set by spark-submit, which has already started the JVM with its own settings."""
+CONNECTED_VARIABLE = "SPARK_CONNECT_MODE_ENABLED"
+"""Set by PySpark once the process has a session of Spark Connect, as in a notebook."""
 MASTER_VARIABLES = ("MASTER", "PYSPARK_SUBMIT_ARGS", "SPARK_CONF_DIR", "SPARK_HOME")
 """Through these, a session can get a master that its program does not name."""
 JAVA_WRAPPER = """#!/bin/sh
@@ -79,6 +82,11 @@ def spark_session(
 
     if master and SUBMIT_VARIABLE in os.environ:
         raise OptionError(f"--master {master} comes too late: pass it to spark-submit, before the name of the program")
+    if not HAS_PY4J or (master or "").startswith("sc://") or _is_remote(conf or {}):
+        raise OptionError(
+            f"the job {job} cannot run through Spark Connect: run it with spark-submit or as a Compaction, "
+            "or install forebay[spark] in another environment, and run it there without SPARK_REMOTE"
+        )
     try:
         session = _start_session(job, master or f"local[{cores or '*'}]", conf or {}, s3=s3)
         try:
@@ -119,13 +127,18 @@ def _start_session(job: str, master: str, conf: Mapping[str, str], *, s3: bool) 
 def start_own_session(builder: "SparkSession.Builder") -> "SparkSession":
     """Start the session of a user's program, without any setting that changes results. Raises `JavaMissingError`."""
     options = builder._options
-    has_jvm = "spark.remote" in options or os.environ.keys() & {SUBMIT_VARIABLE, "SPARK_REMOTE"}
-    if not has_jvm:
+    if not HAS_PY4J:
+        return builder.getOrCreate()
+    if not _is_remote(options) and not os.environ.keys() & {SUBMIT_VARIABLE, CONNECTED_VARIABLE}:
         master = options.get("spark.master", "" if os.environ.keys() & MASTER_VARIABLES else "local")
         _prepare_environment(master)
         if _is_local(master) and os.environ["PYSPARK_PYTHON"] == sys.executable:
             builder = builder.config(map=DAEMON | options)
     return _get_or_create(builder)
+
+
+def _is_remote(options: Mapping[str, object]) -> bool:
+    return "spark.remote" in options or "SPARK_REMOTE" in os.environ
 
 
 def _get_or_create(builder: "SparkSession.Builder") -> "SparkSession":

@@ -7,8 +7,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
-from py4j.protocol import Py4JError  # type: ignore[import-untyped]
-
+from forebay_spark.runtime.connect import Py4JError
 from forebay_spark.runtime.session import SUBMIT_VARIABLE
 
 if TYPE_CHECKING:

@@ -4,9 +4,9 @@ import re
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
-from py4j.protocol import Py4JJavaError  # type: ignore[import-untyped]
 from pyspark.errors import PySparkException
 
+from forebay_spark.runtime.connect import Py4JJavaError
 from forebay_spark.runtime.locations import missing_file_problem
 from forebay_spark.runtime.s3_libraries import INSTALL_REMEDY
 

@@ -2,6 +2,7 @@
 
 from typing import TYPE_CHECKING
 
+from forebay_spark.runtime.connect import has_jvm
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage.base import ConflictError, FileInfo, Storage, UnfencedError
 from forebay_spark.storage.clients import ArrowFiles, arrow_files, delta_location, s3_access
@@ -38,15 +39,15 @@ __all__ = [
 def open_storage(spark: "SparkSession | None", location: Location, *, commits: bool = False) -> Storage:
     """Return the file system of a location. Call this before Spark reads or writes there.
 
-    For S3, this configures the session and checks the endpoint, the credentials and the bucket. Without a session,
-    only the environment counts. `commits` is for the writers of an archive, which no connector for Azure or Google
-    can serve. Raises `OptionError` or `StorageError`.
+    For S3, this configures the session and checks the endpoint, the credentials and the bucket. Without a session
+    or with Spark Connect, only the environment counts. `commits` is for the writers of an archive, which no connector
+    for Azure or Google can serve. Raises `OptionError` or `StorageError`.
     """
     if location.is_local:
         return LocalStorage()
     if location.is_azure_or_google and (commits or not is_served_by_connector(spark, location)):
         return CloudStorage(location)
-    if spark is None:
+    if spark is None or not has_jvm(spark):
         return S3Storage(s3_access(location, None), location)
     if location.bucket:
         settings = S3aSettings(spark, location)

@@ -11,6 +11,7 @@ from forebay.runtime.object_storage.client import RETRY_DELAYS, TIMEOUT
 from forebay.runtime.object_storage.clouds import CloudAccess
 from forebay.util.bucket_uris import FORMS
 from forebay_spark.errors import OptionError
+from forebay_spark.runtime.connect import has_jvm
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.s3 import access_from_environment, check_keys
 from forebay_spark.storage.cloud import cloud_access, is_served_by_connector
@@ -110,7 +111,7 @@ def s3_access(location: Location, spark: "SparkSession | None") -> S3Access:
             f"{location} is accessed without Hadoop, which leaves no client for {location.file_system}: "
             f"specify a mounted path, {FORMS}"
         )
-    if spark is None:
+    if spark is None or not has_jvm(spark):
         check_keys(os.environ)
         return access_from_environment(os.environ)
     return S3aSettings(spark, location).access()

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING
 from forebay.runtime.object_storage.clouds import CloudAccess
 from forebay.util.bucket_uris import is_azure, is_google
 from forebay_spark.errors import OptionError, StorageError
+from forebay_spark.runtime.connect import has_jvm
 from forebay_spark.runtime.locations import Location
 from forebay_spark.storage.hadoop import has_connector
 from forebay_spark.storage.s3 import S3Storage
@@ -70,7 +71,9 @@ def is_served_by_connector(spark: "SparkSession | None", location: Location) -> 
 
 
 def lacks_connector(spark: "SparkSession", location: Location) -> bool:
-    """Return whether a location is on Azure or Google, and Spark's own reader has no connector for it."""
+    """Return whether a location is out of reach for Spark's own reader, or its settings are unknown."""
+    if not has_jvm(spark):
+        return not location.is_local
     return location.is_azure_or_google and not has_connector(spark, location)
 
 

@@ -6,11 +6,11 @@ from dataclasses import replace
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
-from py4j.protocol import Py4JJavaError  # type: ignore[import-untyped]
 from pyspark.errors import PySparkException
 
 from forebay.runtime.object_storage.errors import DEFAULT_REMEDY, REMEDIES
 from forebay_spark.errors import OptionError, StorageError
+from forebay_spark.runtime.connect import Py4JJavaError, has_jvm
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.s3_libraries import INSTALL_REMEDY
 from forebay_spark.storage import lease
@@ -228,6 +228,8 @@ class HadoopStorage(Storage):
 
 def has_connector(spark: "SparkSession", location: Location) -> bool:
     """Return whether Spark has the classes for a location's scheme. This contacts no server."""
+    if not has_jvm(spark):
+        return False
     context: Any = spark.sparkContext
     scheme = location.uri.partition(":")[0]
     try:

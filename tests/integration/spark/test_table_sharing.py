@@ -3,7 +3,7 @@
 import json
 import re
 from datetime import timedelta
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import pyarrow as pa
 import pyarrow.parquet as pq
@@ -17,6 +17,8 @@ from forebay_spark.archive.delta.actions import add_action, logged_path
 from forebay_spark.archive.delta.log import DeltaLog, create_table
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.progress import QueueLayout
+from forebay_spark.archive.tasks import run_here
+from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import Location
 from support.common.environment import CHECKOUT
 from support.spark.archive_files import row, write_rows
@@ -73,6 +75,32 @@ def test_deletion_rewrites_files_on_the_executors(spark, table):
     with patch("forebay_spark.archive.erasure.row_filter.FileWriter", side_effect=AssertionError("on the driver")):
         assert delete_rows(str(table.path), "n = 1", spark=spark) == 1
     assert table.rows("n") == [(2,)]
+
+
+def test_deletion_searches_many_rows_on_the_executors(spark, table, monkeypatch):
+    monkeypatch.setattr("forebay_spark.archive.erasure.scanning.MIN_ROWS", 1)
+    table.publish({"n": 1}, {"n": 2})
+    table.archive()
+    table.publish({"n": 1}, {"n": 3})
+    table.archive("--schema", "n INT")
+    with patch("forebay_spark.archive.erasure.row_filter.read_columns", side_effect=AssertionError("on the driver")):
+        with pytest.raises(OptionError, match="selects at least 2 rows only because"):
+            delete_rows(str(table.path), "n IS NULL", spark=spark)
+        assert delete_rows(str(table.path), "CAST(body AS STRING) LIKE '%1%'", spark=spark) == 2
+    assert table.rows("body") == [(b'{"n": 2}',), (b'{"n": 3}',)]
+
+
+def test_each_batch_is_divided_among_the_cores_that_spark_has_then(table, monkeypatch):
+    def run_tasks(tasks):
+        sizes.append(len(tasks))
+        session.sparkContext.defaultParallelism = next(cores, 2)
+        return run_here(tasks)
+
+    monkeypatch.setattr("forebay_spark.connector.task_sizes.MIN_TASK_ROWS", 1)
+    sizes, cores, session = [], iter([12, 6]), Mock(**{"sparkContext.defaultParallelism": 2})
+    table.publish(*range(72))
+    table.archive("--max-rows-per-batch=24", spark=session, run_tasks=run_tasks)
+    assert sizes[:3] == [4, 12, 6]
 
 
 def test_a_constraint_applies_to_the_batch_during_which_it_is_added(spark, table):

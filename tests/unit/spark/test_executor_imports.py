@@ -79,8 +79,8 @@ def follow(roots, *, with_functions):
     return modules, libraries - sys.stdlib_module_names
 
 
-def test_the_light_packages_have_and_require_all_that_tasks_and_sources_can_import():
-    modules, libraries = follow([*TASKS, "connector"], with_functions=True)
+def test_the_light_packages_have_and_require_all_that_tasks_sources_and_table_calls_can_import():
+    modules, libraries = follow([*TASKS, "connector", "archive"], with_functions=True)
     assert libraries <= {"pyspark", *requirements("services"), *requirements("spark")}
 
     build = project("services")["tool"]["hatch"]["build"]

@@ -4,7 +4,7 @@ import pytest
 
 from forebay.spill import Kind
 from forebay_spark.compaction.compaction import CompactionLimits
-from forebay_spark.compaction.survey import needs_rewriting
+from forebay_spark.compaction.survey import needs_rewriting, summarize
 from support.spill.contents import token
 from support.spill.memory_compactor import MemoryCompactor
 from unit.spark.test_owners import backlog
@@ -26,6 +26,12 @@ SIZE = 3 * len(A)
         pytest.param([[b"short", A]], {}, True, id="corrupt"),
     ],
 )
-def test_backlog_is_rewritten_only_if_that_changes_it(segments, limits, expected):
-    compactor = MemoryCompactor(backlog(*segments))
-    assert needs_rewriting(compactor, compactor.plan("peer").of(Kind.BACKLOG), CompactionLimits(**limits)) is expected
+@pytest.mark.parametrize("in_tasks", [False, True])
+def test_backlog_is_rewritten_only_if_that_changes_it(segments, limits, expected, in_tasks):
+    def distribute(inputs):
+        runs = [run for each in inputs for run in ([each], [])]  # The service can drain a run meanwhile.
+        return [summarize(compactor, run, limits) for run in runs]
+
+    compactor, limits = MemoryCompactor(backlog(*segments)), CompactionLimits(**limits)
+    inputs = compactor.plan("peer").of(Kind.BACKLOG)
+    assert needs_rewriting(compactor, inputs, limits, distribute if in_tasks else None) is expected

@@ -220,7 +220,7 @@ class OverwrittenCommit:
         destination, schema = self._destination, table_schema(table)
         queue = action["partitionValues"]["queue"]
         file = StoredFile(self._location(action), queue, date.fromisoformat(action["partitionValues"]["date"]))
-        ((_, kept),) = kept_rows(destination, schema, [file], conditions)
+        ((_, kept),) = kept_rows(destination.arrow_files(), schema, [file], conditions)
         written, _ = FilterTask(file, kept, schema, destination.table_target(queue))()
         copies = verify_files(destination.arrow_files(), written)
         entries = [

@@ -27,8 +27,8 @@ def delete_rows(
     Args:
         table: The path or URI of an archive's Delta table.
         condition: A SQL condition, such as `headers['user'] = 'ann'`.
-        spark: A session whose executors rewrite the files, and whose settings for S3 apply. Without one, this process
-            rewrites them.
+        spark: A session whose executors search and rewrite the files. Its settings for S3 apply, except with Spark
+            Connect. Without a session, this process does the work.
         dry_run: Only count the matching rows that are in the table, and log the warnings.
         force: Also delete the rows that match only because no backfill has filled a column from their bodies.
 

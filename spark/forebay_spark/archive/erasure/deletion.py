@@ -1,6 +1,6 @@
 """Deletes the rows of a table that match a condition, while other jobs add and merge files.
 
-The driver evaluates the condition, and each task rewrites one file without the matching rows.
+A scan evaluates the condition, and then each task rewrites one file without the matching rows.
 
 - The first pass covers the files that the table has at its start. New files do not conflict with its commit, so a
   running archive cannot starve it.
@@ -11,9 +11,10 @@ The driver evaluates the condition, and each task rewrites one file without the 
   outcome is unknown, because it may still arrive.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from urllib.parse import unquote
 from uuid import uuid4
 
@@ -28,7 +29,8 @@ from forebay_spark.archive.delta.properties import has_change_feed
 from forebay_spark.archive.delta.protocol import check_removals
 from forebay_spark.archive.delta.rewrites import Replacement, Rewrite
 from forebay_spark.archive.destination import Destination
-from forebay_spark.archive.erasure.row_filter import FilterTask, StoredFile, kept_rows
+from forebay_spark.archive.erasure.row_filter import FilterTask, StoredFile, matching_files
+from forebay_spark.archive.erasure.scanning import TASKS_PER_CORE, scan
 from forebay_spark.archive.files import DataFile, verify_files
 from forebay_spark.archive.progress import DATE_PREFIX, ArchiveError, QueueLayout
 from forebay_spark.archive.table import TableFile, delta_errors, table_files, table_schema
@@ -36,8 +38,6 @@ from forebay_spark.errors import BusyError, StorageError
 from forebay_spark.runtime.locations import Location
 
 MAX_PASSES = 10
-TASKS_PER_CORE = 8
-"""The tasks of one Spark job."""
 NULL_PARTITION = "__HIVE_DEFAULT_PARTITION__"
 """Names the directory of rows without a queue or date, so that no reader takes their partition from its name."""
 
@@ -70,25 +70,26 @@ class TableDeletion:
         """Return the number of rows that match, and change nothing."""
         with self._log.latest() as table:
             schema = table_schema(table)
-            files = [StoredFile(each.location, *each.partition) for each in self.candidates(table, schema)]
-        return sum(kept.false_count for _, kept in kept_rows(self._destination, schema, files, [self._condition]))
+            files = self.candidates(table, schema)
+        return sum(kept.false_count for _, kept in self._matching(schema, files))
+
+    def _matching(self, schema: pa.Schema, files: Sequence[TableFile]) -> Iterator[tuple[StoredFile, pa.BooleanArray]]:
+        return scan(self._destination, files, partial(matching_files, schema, self._condition))
 
     def _pass(self) -> bool:
         """Rewrite the files that have matching rows, and return whether all of them were replaced."""
         with self._log.latest() as table:
             schema = table_schema(table)
             has_feed = has_change_feed(table)
-            files = {StoredFile(each.location, *each.partition): each for each in self.candidates(table, schema)}
+            files = {StoredFile.of(each): each for each in self.candidates(table, schema)}
         tag = uuid4().hex[:12]
         tasks = {}
-        for file, kept in kept_rows(self._destination, schema, list(files), [self._condition]):
-            if kept.false_count:
-                name = files[file].queue if files[file].is_replaceable else NULL_PARTITION
-                target = replace(self._destination.table_target(name), tag=tag)
-                feed = replace(target, directory=QueueLayout(self._root / "_change_data", name).table_data)
-                tasks[files[file]] = FilterTask(file, kept, schema, target, feed if has_feed else None)
-            else:
-                self._clean.add(file.location)
+        for file, kept in list(self._matching(schema, list(files.values()))):
+            name = files[file].queue if files[file].is_replaceable else NULL_PARTITION
+            target = replace(self._destination.table_target(name), tag=tag)
+            feed = replace(target, directory=QueueLayout(self._root / "_change_data", name).table_data)
+            tasks[files[file]] = FilterTask(file, kept, schema, target, feed if has_feed else None)
+        self._clean.update(file.location for file in files.values() if file not in tasks)
         replaced = self._replace(tasks, schema) if tasks else []
         self._deleted += sum(tasks[rewrite.old[0]].kept.false_count for rewrite in replaced)
         self._clean.update(file.location for rewrite in replaced for file in rewrite.new)

@@ -15,6 +15,9 @@ from forebay_spark.archive.conditions.evaluation import remaining_rows
 from forebay_spark.archive.conditions.text import reads_body_as_text, sought_values, used_names
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.erasure.row_filter import StoredFile, read_chunks, read_files
+from forebay_spark.archive.erasure.scanning import scan
+from forebay_spark.archive.table import TableFile
+from forebay_spark.storage import ArrowFiles
 
 ESCAPED = (
     "the condition would decide otherwise for %s if the JSON in the body had no escapes, such as \\u00e9: "
@@ -38,30 +41,36 @@ _BINARY = re.compile("[\x00-\x08\x0e-\x1a\udc80-\udcff]")
 class NearMisses:
     """The search for one condition. Its methods raise `ForebayError` or `OSError`."""
 
-    def __init__(self, destination: Destination, schema: pa.Schema, condition: str) -> None:
-        self._destination = destination
+    def __init__(self, schema: pa.Schema, condition: str) -> None:
         self._schema = schema
         self._condition = condition
         self._values = sought_values(condition)
         self._names = used_names(condition)
         self._typed = [name for name in schema.names if name.lower() in self._names and name not in TABLE_SCHEMA.names]
-
-    def count(self, files: Sequence[StoredFile]) -> Counter[str]:
-        """Return the number of rows for each of the warnings above."""
-        checks: dict[str, Callable[[pa.Table], int]] = {}
-        if reads_body_as_text(self._condition):
-            checks = {ESCAPED: self._count_escaped, NOT_TEXT: self._count_binary_bodies}
+        self._checks: dict[str, Callable[[pa.Table], int]] = {}
+        if reads_body_as_text(condition):
+            self._checks = {ESCAPED: self._count_escaped, NOT_TEXT: self._count_binary_bodies}
         if "headers" in self._names and self._values:
-            checks[BINARY_HEADER] = self._count_binary_headers
-        found = Counter[str]()
-        for rows in self._read(files) if checks else ():
-            found.update({warning: check(rows) for warning, check in checks.items()})
-        if self._typed and self._values:
-            found[MISFIT] = sum(map(self._count_misfits, self._read(self._with_misfits(files), "body", "body_error")))
+            self._checks[BINARY_HEADER] = self._count_binary_headers
+
+    def count(self, destination: Destination, files: Sequence[TableFile]) -> Counter[str]:
+        """Return the number of rows for each of the warnings above."""
+        found = Counter(dict.fromkeys([*self._checks, MISFIT], 0))
+        if self._checks or (self._typed and self._values):
+            for warning, count in scan(destination, files, self._examine):
+                found[warning] += count
         return +found
 
-    def _read(self, files: Sequence[StoredFile], *columns: str) -> Iterator[pa.Table]:
-        for chunk in read_chunks(self._destination, self._schema, files, [self._condition, *columns]):
+    def _examine(self, access: ArrowFiles, listed: Sequence[TableFile]) -> Iterator[tuple[str, int]]:
+        files = list(map(StoredFile.of, listed))
+        for rows in self._read(access, files) if self._checks else ():
+            yield from ((warning, check(rows)) for warning, check in self._checks.items())
+        if self._typed and self._values:
+            for rows in self._read(access, _with_misfits(access, files), "body", "body_error"):
+                yield MISFIT, self._count_misfits(rows)
+
+    def _read(self, access: ArrowFiles, files: Sequence[StoredFile], *columns: str) -> Iterator[pa.Table]:
+        for chunk in read_chunks(access, self._schema, files, [self._condition, *columns]):
             yield pa.Table.from_batches([batch for _, batch in chunk])
 
     def _count_unselected(self, rows: pa.Table) -> int:
@@ -86,10 +95,6 @@ class NearMisses:
         matches = np.append(0, np.asarray(pc.is_in(headers.items, encoded)).cumsum())
         return self._count_unselected(rows.filter(np.diff(matches[headers.offsets.to_numpy()]) > 0))
 
-    def _with_misfits(self, files: Sequence[StoredFile]) -> list[StoredFile]:
-        errors = read_files(self._destination, pa.schema([TABLE_SCHEMA.field("body_error")]), files)
-        return list(dict.fromkeys(file for file, rows in errors if rows["body_error"].null_count < len(rows)))
-
     def _count_misfits(self, rows: pa.Table) -> int:
         # An error that names no column concerns them all.
         names = "|".join(rf"\Q{name}\E" for name in self._typed)
@@ -101,6 +106,11 @@ class NearMisses:
         bodies = rows["body"].to_pylist()
         may_have_value = [_is_binary(body) or bool(sought.search(_ESCAPES.sub(_unescape, body))) for body in bodies]
         return self._count_unselected(rows.filter(pa.array(may_have_value, pa.bool_())))
+
+
+def _with_misfits(access: ArrowFiles, files: Sequence[StoredFile]) -> list[StoredFile]:
+    errors = read_files(access, pa.schema([TABLE_SCHEMA.field("body_error")]), files)
+    return list(dict.fromkeys(file for file, rows in errors if rows["body_error"].null_count < len(rows)))
 
 
 def _unescape(escapes: re.Match[bytes]) -> bytes:

@@ -5,10 +5,10 @@ the bodies of the earlier rows with null are parsed again.
 """
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from functools import cache, partial
-from typing import NamedTuple
+from typing import NamedTuple, Self
 
 import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
@@ -18,12 +18,15 @@ from numpy.typing import NDArray
 
 from forebay.api.table_schema import Column
 from forebay_spark.archive.columns import TABLE_SCHEMA, conform_array, typed_schema
+from forebay_spark.archive.destination import Destination
+from forebay_spark.archive.erasure.scanning import scan
 from forebay_spark.archive.files import open_parquet, read_columns
 from forebay_spark.archive.schemas.history import SchemaHistory
 from forebay_spark.archive.schemas.kept_values import keep_values
 from forebay_spark.archive.schemas.rows import TableRows
 from forebay_spark.archive.table import TableFile
 from forebay_spark.bodies.protobuf import default_texts
+from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ArrowFiles
 
 MAX_PARSED_ROWS = 1_000_000
@@ -42,35 +45,109 @@ class OlderRows(NamedTuple):
     """Their null may be right: they have no body, are beyond the limits, or only Spark can compute the column."""
 
 
+class _Nulls(NamedTuple):
+    """What a file shows of a column without its bodies."""
+
+    location: Location
+    column: str
+    candidates: int
+    older: int
+
+
+class _Parsed(NamedTuple):
+    """What the bodies of those candidates show."""
+
+    bytes: int = 0
+    unfilled: int = 0
+    undecided: int = 0
+
+
 def count_older_rows(
-    access: ArrowFiles, history: SchemaHistory, files: Sequence[TableFile], names: Collection[str]
+    destination: Destination, history: SchemaHistory, files: Sequence[TableFile], names: Collection[str]
 ) -> OlderRows:
     """Examine the columns and members that have these lowercase names. Raises `ForebayError` or `OSError`."""
+    searches = FileSearches(history, names)
+    files = searches.concerned(files)
+    nulls = list(scan(destination, files, partial(_count_nulls, searches)))
+    chosen = _within_row_limit(nulls)
+    unparsed = [file for file in files if file.location in chosen]
+    parsed = dict(scan(destination, unparsed, partial(_parse_bodies, searches, chosen)))
     found = OlderRows(Counter(), Counter())
-    file_system = access.open()
-    searches = cache(partial(column_searches, history, names))
     parsed_rows = Counter[str]()
     parsed_bytes = Counter[str]()
-    for file in files:
-        for search in searches(file.queue):
-            if not search.concerns(file):
-                continue
-            with open_parquet(access, file_system, file.location) as parquet:
-                if parsed_rows[search.name] >= MAX_PARSED_ROWS or parsed_bytes[search.name] >= MAX_PARSED_BYTES:
-                    found.undecided[search.name] += search.count_older_nulls(parquet)
-                    continue
-                for rows in search.candidates(parquet):
-                    parsed_rows[search.name] += len(rows)
-                    parsed_bytes[search.name] += rows.nbytes
-                    found.unfilled[search.name] += search.count_unfilled(rows)
-                    found.undecided[search.name] += int(search.is_undecided(rows).sum())
+    for location, column, candidates, older in nulls:
+        if parsed_rows[column] >= MAX_PARSED_ROWS or parsed_bytes[column] >= MAX_PARSED_BYTES:
+            found.undecided[column] += older
+            continue
+        bodies = parsed.get((location, column), _Parsed())
+        parsed_rows[column] += candidates
+        parsed_bytes[column] += bodies.bytes
+        found.unfilled[column] += bodies.unfilled
+        found.undecided[column] += bodies.undecided
     return OlderRows(+found.unfilled, +found.undecided)
 
 
-def column_searches(history: SchemaHistory, names: Collection[str], queue: str) -> list["ColumnSearch"]:
-    """Return a search for each column of a queue that has one of these lowercase names."""
-    columns = (each for each in history.current(queue).columns if each.name.lower() in names and not each.hidden)
-    return [ColumnSearch(history, queue, column, names) for column in columns]
+def _count_nulls(searches: "FileSearches", access: ArrowFiles, files: Sequence[TableFile]) -> Iterator[_Nulls]:
+    file_system = access.open()
+    for file in files:
+        with open_parquet(access, file_system, file.location) as parquet:
+            for search in searches.of(file):
+                yield _Nulls(file.location, search.name, *search.count_nulls(parquet))
+
+
+def _within_row_limit(nulls: Sequence[_Nulls]) -> dict[Location, set[str]]:
+    """Return the columns for which the bodies of each file are parsed."""
+    chosen: dict[Location, set[str]] = {}
+    rows = Counter[str]()
+    for each in nulls:
+        if each.candidates and rows[each.column] < MAX_PARSED_ROWS:
+            chosen.setdefault(each.location, set()).add(each.column)
+            rows[each.column] += each.candidates
+    return chosen
+
+
+def _parse_bodies(
+    searches: "FileSearches", chosen: Mapping[Location, set[str]], access: ArrowFiles, files: Sequence[TableFile]
+) -> Iterator[tuple[tuple[Location, str], _Parsed]]:
+    file_system = access.open()
+    parsed_bytes = Counter[str]()
+    for file in files:
+        for search in searches.of(file):
+            if search.name not in chosen[file.location] or parsed_bytes[search.name] >= MAX_PARSED_BYTES:
+                continue
+            size = unfilled = undecided = 0
+            with open_parquet(access, file_system, file.location) as parquet:
+                for rows in search.candidates(parquet):
+                    size += rows.nbytes
+                    unfilled += search.count_unfilled(rows)
+                    undecided += int(search.is_undecided(rows).sum())
+            parsed_bytes[search.name] += size
+            yield (file.location, search.name), _Parsed(size, unfilled, undecided)
+
+
+class FileSearches:
+    """The searches for the columns that have some lowercase names. A pickled copy creates them again."""
+
+    def __init__(self, history: SchemaHistory, names: Collection[str]) -> None:
+        self._history = history
+        self._names = names
+        self._of_queue = cache(self._create)
+
+    def __reduce__(self) -> tuple[type[Self], tuple[SchemaHistory, Collection[str]]]:
+        return type(self), (self._history, self._names)
+
+    def of(self, file: TableFile) -> list["ColumnSearch"]:
+        """Return the searches for the columns that are newer than a row of the file may be."""
+        return [each for each in self._of_queue(file.queue) if each.concerns(file)]
+
+    def concerned(self, files: Sequence[TableFile]) -> list[TableFile]:
+        """Return the files that have a search."""
+        return list(filter(self.of, files))
+
+    def _create(self, queue: str) -> list["ColumnSearch"]:
+        columns = (each for each in self._history.current(queue).columns if not each.hidden)
+        named = (each for each in columns if each.name.lower() in self._names)
+        return [ColumnSearch(self._history, queue, column, self._names) for column in named]
 
 
 class ColumnSearch:
@@ -95,8 +172,6 @@ class ColumnSearch:
 
     def candidates(self, file: pq.ParquetFile) -> Iterator[pa.RecordBatch]:
         """Yield the rows that may lack a value, except the misfits of this column, which no backfill fills."""
-        if not self._may_lack_any_value(file):
-            return
         others = [] if self._column.expression else ["body"]
         schema = pa.schema([*self._typed, *map(TABLE_SCHEMA.field, ["body_error", *others])])
         for rows in _read(file, schema):
@@ -142,10 +217,14 @@ class ColumnSearch:
             tests += (_mask(rows[name].is_null()) for name in (*self._typed.names, "body_error"))
         return np.asarray(np.all(tests, axis=0))
 
-    def count_older_nulls(self, file: pq.ParquetFile) -> int:
-        """Count the rows from before the column that may lack a value, without reading their bodies."""
-        batches = _read(file, typed_schema([self._column]))
-        return sum(int((self._is_older(rows) & self._may_lack_value(rows)).sum()) for rows in batches)
+    def count_nulls(self, file: pq.ParquetFile) -> tuple[int, int]:
+        """Count the candidates, and the rows from before the column that may lack a value. This reads no body."""
+        candidates = older = 0
+        if self._may_lack_any_value(file):
+            for rows in _read(file, typed_schema([self._column]).append(TABLE_SCHEMA.field("body_error"))):
+                candidates += int(self._is_candidate(rows).sum())
+                older += int((self._is_older(rows) & self._may_lack_value(rows)).sum())
+        return candidates, older
 
     def _is_candidate(self, rows: pa.RecordBatch) -> NDArray[np.bool_]:
         is_misfit = _mask(pc.match_substring_regex(rows["body_error"], rf"column \Q{self.name}\E\W"))

@@ -3,6 +3,7 @@
 import logging
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from functools import partial
 
 import pyarrow as pa  # type: ignore[import-untyped]
 from deltalake import DeltaTable
@@ -16,8 +17,10 @@ from forebay_spark.archive.erasure.backfill_preview import BackfillPreview
 from forebay_spark.archive.erasure.near_misses import NearMisses
 from forebay_spark.archive.erasure.older_rows import count_older_rows
 from forebay_spark.archive.erasure.row_filter import StoredFile, read_chunks
+from forebay_spark.archive.erasure.scanning import scan
 from forebay_spark.archive.schemas.history import SchemaHistory
 from forebay_spark.archive.table import TableFile, table_files, table_schema
+from forebay_spark.storage import ArrowFiles
 
 log = logging.getLogger(__name__)
 
@@ -51,10 +54,11 @@ def review_condition(destination: Destination, table: DeltaTable, condition: str
             "ARRAY[N] counts from 1 here, but from 0 in Spark SQL: try_element_at(ARRAY, N) is the same in both"
         )
     with _failure_as_warning():
-        files = [StoredFile(each.location, *each.partition) for each in table_files(table, destination.root)]
+        files = table_files(table, destination.root)
         for reading in doubts.readings:
-            _warn_of_rows(OTHER_READINGS[reading], _count_differing(destination, schema, files, condition, reading))
-        for warning, count in NearMisses(destination, schema, condition).count(files).items():
+            counts = scan(destination, files, partial(_count_differing, schema, condition, reading))
+            _warn_of_rows(OTHER_READINGS[reading], sum(counts))
+        for warning, count in NearMisses(schema, condition).count(destination, files).items():
             _warn_of_rows(warning, count)
 
 
@@ -62,8 +66,7 @@ def review_selection(destination: Destination, table: DeltaTable, files: Sequenc
     """Return why a backfill should precede the deletion, or "". Warn of selected rows for which that is unknown."""
     with _failure_as_warning("a backfill would spare some of the selected rows"):
         history = SchemaHistory.from_properties(table.metadata().configuration)
-        preview = BackfillPreview(destination, table_schema(table), history, condition)
-        spared = preview.count_spared(files)
+        preview = BackfillPreview(table_schema(table), history, condition).run(destination, files)
         for column, count in preview.undecided.items():
             log.warning(
                 "the condition selects %s with null from before the column %s, whose value cannot be checked: "
@@ -71,11 +74,11 @@ def review_selection(destination: Destination, table: DeltaTable, files: Sequenc
                 f"{Count(count, 'row'):,}",
                 column,
             )
-        if spared:
+        if preview.spared:
             columns = " ".join(f"--column {name}" for name in sorted(preview.filled))
             return (
-                f"the condition selects at least {Count(spared, 'row'):,} only because a column lacks the value that "
-                f"the body has: run forebay spark backfill --output {destination.root} {columns}, and call "
+                f"the condition selects at least {Count(preview.spared, 'row'):,} only because a column lacks the "
+                f"value that the body has: run forebay spark backfill --output {destination.root} {columns}, and call "
                 "delete_rows again. If the stored values are right, as after your own UPDATE, pass force=True instead"
             )
     return ""
@@ -95,14 +98,12 @@ def _failure_as_warning(question: str = "the condition misses rows") -> Iterator
 
 
 def _count_differing(
-    destination: Destination, schema: pa.Schema, files: Sequence[StoredFile], condition: str, reading: Reading
-) -> int:
-    differing = 0
-    for chunk in read_chunks(destination, schema, files, [condition]):
+    schema: pa.Schema, condition: str, reading: Reading, access: ArrowFiles, files: Sequence[TableFile]
+) -> Iterator[int]:
+    for chunk in read_chunks(access, schema, list(map(StoredFile.of, files)), [condition]):
         rows = pa.Table.from_batches([batch for _, batch in chunk])
         differs = remaining_rows(rows, condition) != remaining_rows(rows, condition, reading)
-        differing += int(differs.sum())
-    return differing
+        yield int(differs.sum())
 
 
 @_failure_as_warning()
@@ -110,7 +111,7 @@ def review_older_rows(destination: Destination, table: DeltaTable, condition: st
     """Warn of the rows that are older than a column of the condition. This parses bodies, so delete the rows first."""
     history = SchemaHistory.from_properties(table.metadata().configuration)
     files = table_files(table, destination.root)
-    unfilled, undecided = count_older_rows(destination.arrow_files(), history, files, used_names(condition))
+    unfilled, undecided = count_older_rows(destination, history, files, used_names(condition))
     for column, count in unfilled.items():
         log.warning(
             "the condition cannot examine %s from before the column %s, whose value is only in the body: "

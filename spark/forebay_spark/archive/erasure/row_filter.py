@@ -1,9 +1,9 @@
-"""Removes rows from the files of a table. The driver evaluates the condition, since executors need no deltalake."""
+"""Selects rows in the files of a table, and removes them. Only the selection needs deltalake."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import date
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple, Self, TypeVar
 
 import numpy as np
 import pyarrow as pa  # type: ignore[import-untyped]
@@ -19,10 +19,11 @@ from forebay_spark.archive.files import (
     read_columns,
 )
 from forebay_spark.archive.progress import ArchiveError
+from forebay_spark.archive.table import TableFile
 from forebay_spark.runtime.locations import Location
+from forebay_spark.storage import ArrowFiles
 
-if TYPE_CHECKING:
-    from forebay_spark.archive.destination import Destination
+K = TypeVar("K")
 
 
 class StoredFile(NamedTuple):
@@ -32,6 +33,11 @@ class StoredFile(NamedTuple):
     queue: str | None
     day: date | None
 
+    @classmethod
+    def of(cls, file: TableFile) -> Self:
+        """Return a committed file."""
+        return cls(file.location, *file.partition)
+
     @property
     def directory_date(self) -> date:
         """The date in the name of the directory for its copies."""
@@ -39,7 +45,7 @@ class StoredFile(NamedTuple):
 
 
 def kept_rows(
-    destination: "Destination", schema: pa.Schema, files: Sequence[StoredFile], conditions: Sequence[str]
+    access: ArrowFiles, schema: pa.Schema, files: Sequence[StoredFile], conditions: Sequence[str]
 ) -> Iterator[tuple[StoredFile, pa.BooleanArray]]:
     """Yield each file, with whether each of its rows matches none of the conditions.
 
@@ -48,7 +54,7 @@ def kept_rows(
     from forebay_spark.archive.conditions.evaluation import remaining_rows
 
     parts: dict[StoredFile, list[pa.Array]] = {file: [] for file in files}
-    for chunk in read_chunks(destination, schema, files, conditions):
+    for chunk in read_chunks(access, schema, files, conditions):
         rows = pa.Table.from_batches([batch for _, batch in chunk])
         stays = np.ones(len(rows), np.bool_)
         for condition in conditions:
@@ -60,20 +66,27 @@ def kept_rows(
         yield file, pa.chunked_array(parts.pop(file), pa.bool_()).combine_chunks()
 
 
+def matching_files(
+    schema: pa.Schema, condition: str, access: ArrowFiles, files: Sequence[TableFile]
+) -> Iterator[tuple[StoredFile, pa.BooleanArray]]:
+    """Yield what `kept_rows` does, but only for the files in which a row matches."""
+    stored = list(map(StoredFile.of, files))
+    return ((file, kept) for file, kept in kept_rows(access, schema, stored, [condition]) if kept.false_count)
+
+
 def read_chunks(
-    destination: "Destination", schema: pa.Schema, files: Sequence[StoredFile], conditions: Sequence[str]
+    access: ArrowFiles, schema: pa.Schema, files: Sequence[StoredFile], conditions: Sequence[str]
 ) -> Iterator[list[tuple[StoredFile, pa.RecordBatch]]]:
     """Yield the rows of files in portions to evaluate, with only the columns that the conditions name."""
     text = " ".join(conditions).lower()
     needed = pa.schema([field for field in schema if field.name == "position" or field.name.lower() in text])
-    return in_chunks(read_files(destination, needed, files))
+    return in_chunks(read_files(access, needed, files))
 
 
 def read_files(
-    destination: "Destination", schema: pa.Schema, files: Iterable[StoredFile]
+    access: ArrowFiles, schema: pa.Schema, files: Iterable[StoredFile]
 ) -> Iterator[tuple[StoredFile, pa.RecordBatch]]:
     """Yield the rows of files in a schema."""
-    access = destination.arrow_files()
     file_system = access.open()
     for file in files:
         with open_parquet(access, file_system, file.location) as parquet:
@@ -81,9 +94,7 @@ def read_files(
                 yield file, rows
 
 
-def in_chunks(
-    batches: Iterable[tuple[StoredFile, pa.RecordBatch]],
-) -> Iterator[list[tuple[StoredFile, pa.RecordBatch]]]:
+def in_chunks(batches: Iterable[tuple[K, pa.RecordBatch]]) -> Iterator[list[tuple[K, pa.RecordBatch]]]:
     """Combine the rows of small files, since each evaluation has a fixed cost."""
     chunk = []
     size = 0

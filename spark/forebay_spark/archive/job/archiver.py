@@ -50,7 +50,6 @@ class ArchiveRun:
     """Maximum rows per batch."""
     fail_on_loss: bool
     """Whether to stop at a queue that was restored or created again."""
-    cores: int = 1
     check_stores: bool = False
     """Whether a Store must answer within seconds before one of its queues is opened."""
     include_replays: bool = False
@@ -200,7 +199,8 @@ class QueueArchiver:
         if batch.is_empty:
             return [], []
         run, target = self._run, session.ledger.target()
-        task_rows = rows_per_task(batch.rows, run.cores, -(-run.max_rows // max(run.cores, TASKS_PER_BATCH)))
+        cores = run.destination.cores
+        task_rows = rows_per_task(batch.rows, cores, -(-run.max_rows // max(cores, TASKS_PER_BATCH)))
         rules = session.ledger.rules()
         shared = rules, target, run.destination.file_bytes, self._rejected, session.skipped
         partitions = plan_partitions({self.source.queue: batch}, task_rows)
