@@ -8,16 +8,19 @@ from google.protobuf.duration_pb2 import Duration
 from forebay.client.channels import service_errors
 from forebay.client.outfeed.article_batcher import Articles
 from forebay.client.outfeed.offer_stream import OfferStream
+from forebay.client.outfeed.shared_offers import SharedOffers
 from forebay.client.service_client import ServiceClient
 from forebay.client.settings import OfferSettings
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.pb.outfeed.v1.outfeed_pb2_grpc import OutfeedServiceStub
+from forebay.runtime import ClientChannel
 from forebay.runtime.arguments import Seconds, as_seconds
 from forebay.util.misuse import check_separate, refuse_text
 
 TIMEOUT = 30.0
 """Deadline in seconds for unary calls. Streams have none."""
 PAGE = 1000
+WITHOUT_RETRIES = OfferSettings(retry_timeout=0)
 
 
 class OutfeedClient(ServiceClient):
@@ -26,12 +29,26 @@ class OutfeedClient(ServiceClient):
     Example:
 
         async with OutfeedClient.connect("127.0.0.1:7119") as client:
-            async for verdict in client.offer(articles):
-                ...
+            [verdict] = await client.offer([article])
     """
 
+    def __init__(self, channel: ClientChannel) -> None:
+        """Take ownership of `channel`. Applications use `connect` or `from_secret`."""
+        super().__init__(channel)
+        self._shared = SharedOffers(self._open_shared_stream)
+
+    async def close(self) -> None:
+        """Cancel all calls and close the connection."""
+        try:
+            await super().close()
+        finally:
+            await self._shared.close()
+
+    def _open_shared_stream(self, articles: AsyncIterator[bytes]) -> AsyncIterator[pb.Verdict]:
+        return aiter(OfferStream(self._stub, articles, WITHOUT_RETRIES, channel=self._channel))
+
     def offer(self, articles: Articles, settings: OfferSettings | None = None) -> OfferStream:
-        """Offer articles. Nothing is sent until the result is iterated.
+        """Offer articles. Nothing is sent until the result is awaited or iterated.
 
         Args:
             articles: Iterable or async iterable of RFC 5536 articles, with CRLF line endings and no dot-stuffing.
@@ -39,9 +56,10 @@ class OutfeedClient(ServiceClient):
             settings: Batch sizes and retry behavior. Defaults to `OfferSettings()`.
 
         Returns:
-            An async iterable of verdicts, in article order. Errors are raised during iteration.
+            Runs of verdicts in article order, as a list if you await it, or one by one with `async for`. Errors are
+            raised there.
         """
-        return OfferStream(self._stub, articles, settings, channel=self._channel)
+        return OfferStream(self._stub, articles, settings, channel=self._channel, shared=self._shared)
 
     async def explain(self, article: bytes) -> pb.ExplainResponse:
         """Report which peers would receive an article, and why the others would not. Nothing is stored or sent.

@@ -6,7 +6,7 @@
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Callable, Generator, Sequence
 from typing import Any
 
 from grpc.aio import AioRpcError, InternalError
@@ -17,6 +17,7 @@ from forebay.client.failures import is_proxy_refusal
 from forebay.client.outfeed.addressed_article import AddressedArticle
 from forebay.client.outfeed.article_batcher import ArticleBatcher, Articles
 from forebay.client.outfeed.offer_window import Batch, OfferWindow
+from forebay.client.outfeed.shared_offers import SharedOffers
 from forebay.client.request_writer import RequestWriter
 from forebay.client.resending import SAFE_CALL_BYTES, Resending
 from forebay.client.retrying import StreamRetry
@@ -28,16 +29,20 @@ from forebay.runtime import ClientChannel, Clock, SystemClock
 from forebay.runtime.ending import log_unfinished
 from forebay.runtime.grpc.cancellation import cancel_requests, cancellable, is_cancelled
 from forebay.util.cancellation import clean_up
+from forebay.util.library_log import LibraryLogger
 
 CLOSE_SECONDS = 5.0
 """Time for the service to end the stream after the last verdict."""
 QUIET_SECONDS = 60.0
 """Time after which an idle call counts as connected. Earlier releases send nothing on it, but failures show sooner."""
 OFFER = f"/{pb.DESCRIPTOR.services_by_name['OutfeedService'].full_name}/Offer"
+DEFAULT_SETTINGS = OfferSettings()
+
+log = LibraryLogger(__name__)
 
 
 class OfferStream:
-    """The verdicts on offered articles, in order. Iterate over it once with `async for`.
+    """The verdicts on offered articles, in order. Either await it for a list, or iterate over it once with `async for`.
 
     The source is read only as fast as the service accepts articles. After a disconnect, articles without a verdict are
     sent again; the service deduplicates them by message ID. If you leave the loop early, articles without a verdict may
@@ -51,6 +56,8 @@ class OfferStream:
         ProtocolError: The service sent an invalid verdict.
     """
 
+    _is_unused = False
+
     def __init__(
         self,
         stub: Callable[[], OutfeedServiceStub],
@@ -58,6 +65,7 @@ class OfferStream:
         settings: OfferSettings | None = None,
         clock: Clock | None = None,
         channel: ClientChannel | None = None,
+        shared: SharedOffers | None = None,
     ) -> None:
         """Use `OutfeedClient.offer` instead. `stub` is called for each connection attempt."""
         self.counts = OfferCounts()
@@ -65,7 +73,7 @@ class OfferStream:
         self.tally = self.counts  # its former name
         self._stub = stub
         self._channel = channel
-        self._settings = settings or OfferSettings()
+        self._settings = settings or DEFAULT_SETTINGS
         self._batcher = ArticleBatcher(articles, self._settings)
         self._window = OfferWindow()
         self._window_open = asyncio.Event()
@@ -74,9 +82,37 @@ class OfferStream:
         self._clock = clock or SystemClock()
         backoff, timeout = self._settings.backoff, self._settings.retry_timeout
         self._retrying = StreamRetry("offering", backoff, timeout, self._clock, channel)
+        self._articles = articles
+        self._shared = shared if settings is None else None
+        self._is_unused = True
+
+    def __del__(self) -> None:
+        if self._is_unused:
+            log.warning("an offer has sent nothing", remedy="await it, or iterate over its verdicts with `async for`")
+
+    def __await__(self) -> Generator[Any, None, list[pb.Verdict]]:
+        """Return all runs of verdicts. Concurrent offers of short lists share a stream."""
+        return self._collect().__await__()
+
+    async def _collect(self) -> list[pb.Verdict]:
+        self._is_unused = False
+        articles = _shareable(self._articles)
+        if self._shared is None or not articles:
+            return [verdict async for verdict in self]
+        self.counts.offered = len(articles)
+        verdicts = await self._shared.offer(articles)
+        judged = sum(verdict.count for verdict in verdicts)
+        if judged < len(articles):
+            for verdict in await OfferStream(self._stub, articles[judged:], None, self._clock, self._channel):
+                verdict.first += judged
+                verdicts.append(verdict)
+        for verdict in verdicts:
+            self.counts.count(verdict)
+        return verdicts
 
     async def __aiter__(self) -> AsyncIterator[pb.Verdict]:
         """Yield runs of verdicts. Articles are numbered from 0 in source order."""
+        self._is_unused = False
         reading = asyncio.ensure_future(self._batcher.fill())
         window = self._window
         try:
@@ -199,6 +235,15 @@ class OfferStream:
 
 Offering = OfferStream
 """Former name of `OfferStream`, kept for compatibility."""
+
+
+def _shareable(articles: Articles) -> list[bytes]:
+    """Return a copy of a list that can neither delay nor fail the offers beside it, or else an empty one."""
+    if not isinstance(articles, list | tuple) or len(articles) > DEFAULT_SETTINGS.batch_articles:
+        return []
+    # An `AddressedArticle` needs a permission of its own.
+    is_plain = all(type(article) is bytes for article in articles)
+    return list(articles) if is_plain and sum(map(len, articles)) <= DEFAULT_SETTINGS.batch_bytes else []
 
 
 def _request(batch: Batch) -> pb.OfferRequest:

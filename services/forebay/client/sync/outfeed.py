@@ -86,7 +86,7 @@ async def _offer(
     articles: list[bytes], first: int, settings: OfferSettings | None, client: OutfeedClient
 ) -> list[pb.Verdict]:
     try:
-        verdicts = [verdict async for verdict in client.offer(articles, settings)]
+        verdicts = await client.offer(articles, settings)
     except ArticleTooLargeError as error:
         raise ArticleTooLargeError(first + error.number, error.size, error.limit) from None
     for verdict in verdicts:

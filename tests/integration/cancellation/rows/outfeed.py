@@ -22,7 +22,7 @@ class OutfeedWorld(World):
 
     async def bystander(self):
         article = compose_article(f"bystander-{next(self._numbers)}").content
-        assert [each.count async for each in self.client.offer([article])] == [1]
+        assert [each.count for each in await self.client.offer([article])] == [1]
 
 
 @asynccontextmanager
@@ -40,6 +40,17 @@ async def world(directory, redis):
 @ROWS.add(OutfeedClient.offer, OfferStream.__aiter__)
 async def offer(world):
     return [each.count async for each in world.client.offer([compose_article(world.name).content])]
+
+
+@ROWS.add(OutfeedClient.offer, OfferStream.__await__)
+async def awaited_offer(world):
+    return [each.count for each in await world.client.offer([compose_article(world.name).content])]
+
+
+@ROWS.add(OutfeedClient.close)
+async def own_client(world):
+    async with OutfeedClient.connect(world.server.address) as client:
+        await client.offer([compose_article(world.name).content])
 
 
 @ROWS.add(OutfeedClient.watch)
