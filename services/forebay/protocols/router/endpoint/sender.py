@@ -6,6 +6,7 @@ from functools import partial
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.confirmations import Settle
 from forebay.protocols.router.endpoint.balancer import Balancer
+from forebay.protocols.router.endpoint.burst import Burst
 from forebay.protocols.router.endpoint.errors import SendBufferFullError
 from forebay.protocols.router.endpoint.flow_gate import SendWindow
 from forebay.protocols.router.endpoint.outcome_reporter import OutcomeReporter
@@ -41,6 +42,7 @@ class Sender(OutcomeReporter):
         """Use `Process.thread` instead. `incarnation` is a multiple of `MAX_INCARNATIONS`."""
         super().__init__(process, name, incarnation, limits, manual_ack=manual_ack)
         self._recipients = RecipientTable(self, process, self._requests)
+        self._burst = Burst()
 
     def batch_sender(self, recipient: str, flags: int, ttl: int, *, balanced: bool, handled: bool) -> TrackedSend:
         """Return a function like `send_confirmed`, with a callback for a future. Internal: valid until an await."""

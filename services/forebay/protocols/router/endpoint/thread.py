@@ -282,10 +282,14 @@ class Thread(Sender):
     async def drain(self, *, until_room: bool = False) -> None:
         """Wait until no recipient is full and no send window is exhausted, or until a full recipient stalls.
 
+        It lets other tasks run: at each call, or in a tight loop at least every two milliseconds.
+
         Args:
             until_room: Keep this thread paused even if the recipient stalls, so that a timeout around the call fires.
         """
-        await (self.gate.drain_until_room(self) if until_room else self.gate.drain(self))
+        if self.gate.paused or self._burst.should_yield():
+            await (self.gate.drain_until_room(self) if until_room else self.gate.drain(self))
+            self._burst.resume()
 
     # Groups and alarms.
 
