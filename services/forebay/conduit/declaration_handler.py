@@ -86,7 +86,7 @@ class DeclarationHandler:
             lambda: node.publisher(options),
             request.WhichOneof("resource") or "",
         )
-        return pb.DeclarePublisherResponse(declaration=number)
+        return pb.DeclarePublisherResponse(declaration=number, reads_more=True)
 
     def subscriber(self, request: pb.DeclareSubscriberRequest) -> pb.DeclareSubscriberResponse:
         """Declare a subscriber."""

@@ -4,14 +4,17 @@
 - Samples that a lost attachment had accepted are not resent. Their outcome is unknown, so `drained` reports them.
 - `deliver` repeats its samples if the attachment has ended meanwhile, or any sample was lost. Otherwise it repeats them
   from the first that no subscriber took. With `skip_suspended`, the node decides which losses need a repetition.
+- Batches that wait for the stream share a request, and each keeps its own outcome. The node checks the subscribers of a
+  `deliver`, and confirms it with the outcome if it can. A node before 0.10.0 needs a request or a call for each step.
 - After a cut that a proxy's size limit may have caused, batches are resent one at a time. A batch that a proxy keeps
   refusing is given up, because it would block all later ones.
 """
 
 import asyncio
 import sys
-from collections import deque
-from collections.abc import Awaitable, Callable, Sequence
+from collections import OrderedDict, deque
+from collections.abc import Awaitable, Callable, Iterable, Sequence
+from functools import partial
 from typing import Any
 
 from grpc import StatusCode
@@ -21,6 +24,7 @@ from forebay.client.channels import channel_of, service_errors
 from forebay.client.conduitservice.attachment_stream import TIMEOUT, StreamLostCallback, is_lost
 from forebay.client.conduitservice.merger import BatchMerger
 from forebay.client.conduitservice.results import PublishResult
+from forebay.client.conduitservice.shared_drain import SharedDrain, Span
 from forebay.client.errors import ClosedError, ProtocolError
 from forebay.client.failures import explain, is_proxy_refusal
 from forebay.client.resending import Resending, may_be_cut, may_be_too_large
@@ -28,6 +32,7 @@ from forebay.client.size_probe import probe_size
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.conduit.v1.conduit_pb2_grpc import ConduitServiceStub
 from forebay.protocols.conduit.audience import (
+    NO_AUDIENCE,
     POLL_INTERVAL,
     UNRELIABLE,
     Audience,
@@ -46,6 +51,8 @@ from forebay.util.misuse import check_payloads
 PUBLISH = f"/{pb.DESCRIPTOR.services_by_name['ConduitService'].full_name}/Publish"
 CLOSE_TIMEOUT = 1.0
 """Seconds for which closing after an error waits until merged batches are written. The service may be unreachable."""
+SHARED_REQUEST_BYTES = 64 * 1024
+"""Size up to which waiting batches share one request."""
 
 log = LibraryLogger(__name__)
 
@@ -53,10 +60,12 @@ log = LibraryLogger(__name__)
 class _PendingBatch:
     """A batch whose outcome has not arrived."""
 
-    __slots__ = ("again", "position", "samples", "settled", "was_cut")
+    __slots__ = ("again", "audience", "position", "samples", "settled", "was_cut")
 
-    def __init__(self, samples: Sequence[bytes]) -> None:
+    def __init__(self, samples: Sequence[bytes], audience: pb.Audience | None = None) -> None:
         self.samples = samples
+        self.audience = audience
+        """The subscribers without which the node refuses it."""
         self.settled: asyncio.Future[PublishResult] = asyncio.get_running_loop().create_future()
         self.again = False
         self.position = 0
@@ -110,10 +119,16 @@ class Publisher:
         self._requests: HeartbeatWriter
         """The writer of the current stream."""
         self._ready = asyncio.Event()
-        self._order_lock = asyncio.Lock()
+        self._reads_more = False
+        """Whether the node takes several batches in one request, and checks their audience."""
+        self._unwritten: OrderedDict[asyncio.Future[None], tuple[pb.PublishRequest, _PendingBatch]] = OrderedDict()
+        """Batches in call order, each by the future that its caller awaits."""
+        self._settled_stop = 0
+        """The node's position after the last sample that has its outcome."""
+        self._drains = {pb.SUSPENDED_REPORT: SharedDrain(), pb.SUSPENDED_SKIP: SharedDrain()}
         self._write_lock = asyncio.Lock()
         self._writing: asyncio.Task[None] | None = None
-        """The write of the latest batch."""
+        """Writes for the callers, because cancelling a write would end the whole stream."""
         self._pending: deque[_PendingBatch] = deque()
         self._opening: _PendingBatch | None = None
         self._merger = BatchMerger(self._send, self._ready) if merge else None
@@ -160,44 +175,64 @@ class Publisher:
     async def _send(self, samples: Sequence[bytes]) -> asyncio.Future[PublishResult]:
         return (await self._send_batch(samples)).settled
 
-    async def _send_batch(self, samples: Sequence[bytes], *, stop_at_unmatched: bool = False) -> _PendingBatch:
-        async with self._order_lock:
-            await self._ready.wait()
-            await self._write_lock.acquire()
-            try:
-                if self._error:
-                    raise self._error
-                # The request checks the samples and copies them, so that the caller may reuse its list.
-                request = pb.PublishRequest(samples=samples, stop_at_unmatched=stop_at_unmatched)
-            except BaseException:
-                self._write_lock.release()
-                raise
-            return await self._write_batch(request)
-
-    async def _write_batch(self, request: pb.PublishRequest) -> _PendingBatch:
-        """Write a batch, and then release the write lock. Cancelling the write itself would end the whole stream."""
-        batch = _PendingBatch(request.samples)
-        self._pending.append(batch)
-        # For each batch, this is cheaper than `asyncio.shield`.
+    async def _send_batch(
+        self, samples: Sequence[bytes], *, stop_at_unmatched: bool = False, audience: pb.Audience | None = None
+    ) -> _PendingBatch:
+        """Return once the batch is written. Cancelling the call withdraws it, unless its write has begun."""
+        if self._error:
+            raise self._error
+        # The request checks the samples and copies them, so that the caller may reuse its list.
+        request = pb.PublishRequest(samples=samples, stop_at_unmatched=stop_at_unmatched, audience=audience)
+        batch = _PendingBatch(request.samples, audience)
         written: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._writing = asyncio.create_task(self._write_and_release(request, written))
+        self._unwritten[written] = request, batch
+        if self._writing is None or self._writing.done():
+            self._writing = asyncio.create_task(self._write_waiting())
         try:
             await written
         except asyncio.CancelledError:
+            self._unwritten.pop(written, None)
             batch.settled.cancel()
             raise
         return batch
 
-    async def _write_and_release(self, request: pb.PublishRequest, written: asyncio.Future[None]) -> None:
-        try:
-            await self._write(self._requests, request)
-        except Exception as error:  # noqa: BLE001 (the caller gets it)
-            if not written.done():
-                written.set_exception(error)
-        finally:
-            self._write_lock.release()
-            if not written.done():
+    async def _write_waiting(self) -> None:
+        while self._unwritten:
+            await self._ready.wait()
+            async with self._write_lock:
+                if not (callers := self._take_waiting()):
+                    continue
+                request, *more = callers.values()
+                if more:
+                    request.more.extend(more)
+                try:
+                    await self._write(self._requests, request)
+                except Exception as error:  # noqa: BLE001 (the callers get it)
+                    _wake(callers, error)
+                finally:
+                    _wake(callers)
+
+    def _take_waiting(self) -> dict[asyncio.Future[None], pb.PublishRequest]:
+        """Make the batches of the next request pending, and return them by their callers' futures."""
+        callers: dict[asyncio.Future[None], pb.PublishRequest] = {}
+        size = 0
+        while self._unwritten:
+            written, (request, batch) = next(iter(self._unwritten.items()))
+            if callers or len(self._unwritten) > 1:  # `ByteSize` costs as much as serializing.
+                size += max(1, request.ByteSize())
+            if callers and (size > SHARED_REQUEST_BYTES or not self._reads_more):
+                break
+            del self._unwritten[written]
+            if written.cancelled():
+                continue
+            if batch.audience is not None and not self._reads_more:
+                # An older node has replaced the one for which the batch was made.
+                batch.settled.set_result(PublishResult(0, refused=len(batch.samples), reason=NO_AUDIENCE))
                 written.set_result(None)
+                continue
+            callers[written] = request
+            self._pending.append(batch)
+        return callers
 
     async def matched(self) -> bool:
         """Return whether samples would reach a subscriber now.
@@ -234,16 +269,18 @@ class Publisher:
         """
         check_payloads("samples", samples)
         attempts, rest = 1, list(samples)
-        size = len(rest)
+        size, audience = len(rest), pb.Audience(durable=durable, skip_suspended=skip_suspended)
         while rest:
-            # A node that has restarted meanwhile may have other subscribers, and gets the batch again.
-            client = self.client
-            if (
-                await self._wait_for_subscribers(durable=durable, skip_suspended=skip_suspended)
-                or self.client != client
-            ):
+            await self._until_ready()
+            is_checked_by_node = self._reads_more
+            if not is_checked_by_node and not await self._has_audience(audience):
                 continue
-            result, taken = await self.attempt(rest[:size], skip_suspended=skip_suspended)
+            needed = audience if is_checked_by_node else None
+            result, taken = await self.attempt(rest[:size], skip_suspended=skip_suspended, audience=needed)
+            if result.reason == NO_AUDIENCE:
+                attempts += result.again
+                await self._has_audience(audience)
+                continue
             if result.refused and result.reason != "WINDOW_FULL":
                 raise ValueError(result.problem)
             rest = rest[taken:]
@@ -254,16 +291,19 @@ class Publisher:
                 await asyncio.sleep(POLL_INTERVAL)
         return attempts
 
-    async def attempt(self, samples: Sequence[bytes], *, skip_suspended: bool = False) -> tuple[PublishResult, int]:
+    async def attempt(
+        self, samples: Sequence[bytes], *, skip_suspended: bool = False, audience: pb.Audience | None = None
+    ) -> tuple[PublishResult, int]:
         """Publish a batch, and return its outcome and how many leading samples are delivered. Internal."""
         client, lost, unmatched = self.client, self.lost_samples, self.unmatched
         if self._merger:
             await self._merger.written()
-        batch = await self._send_batch(samples, stop_at_unmatched=True)
+        batch = await self._send_batch(samples, stop_at_unmatched=True, audience=audience)
         result = await batch.settled
         if result.refused and result.reason != "WINDOW_FULL" and not result.accepted:
             return result, 0
-        drained = await self._until_outcome(client, batch.position, skip_suspended=skip_suspended)
+        accepted = Span(client, batch.position, batch.position + result.accepted)
+        drained = await self._until_outcome(accepted, skip_suspended=skip_suspended)
         is_skipping = skip_suspended and drained.HasField("suspended_peer")
         if skip_suspended and not is_skipping and not self._has_warned_of_old_node:
             self._has_warned_of_old_node = True
@@ -275,11 +315,12 @@ class Publisher:
         # A node before 0.9.0 does not say which samples were unmatched.
         return result, result.accepted if self.unmatched == unmatched else 0
 
-    async def _until_outcome(self, client: bytes, position: int, *, skip_suspended: bool) -> pb.DrainPublisherResponse:
-        """Wait for the samples from a position of an attachment, and log the suspended peer that delays them."""
+    async def _until_outcome(self, samples: Span, *, skip_suspended: bool) -> pb.DrainPublisherResponse:
+        """Wait for accepted samples, and log the suspended peer that delays them."""
         suspended = pb.SUSPENDED_SKIP if skip_suspended else pb.SUSPENDED_REPORT
+        shared, drain = self._drains[suspended], partial(self._until_drained, samples.first, suspended)
         reported = b""
-        while (drained := await self._until_drained(position, suspended)).waiting and self.client == client:
+        while (drained := await shared.outcome(samples, drain)).waiting and self.client == samples.client:
             if drained.suspended_peer != reported:
                 reported = drained.suspended_peer
                 log.warning("samples are waiting", reason=describe_suspension(reported, skip_suspended=skip_suspended))
@@ -358,20 +399,22 @@ class Publisher:
         self.fail(ClosedError("the publisher was closed"))
 
     def _open_calls(self) -> dict[asyncio.Future[PublishResult], Sequence[bytes]]:
-        calls = self._merger.calls() if self._merger else {each.settled: each.samples for each in self._pending}
+        batches = [*self._pending, *(batch for _, batch in self._unwritten.values())]
+        calls = self._merger.calls() if self._merger else {each.settled: each.samples for each in batches}
         return {outcome: samples for outcome, samples in calls.items() if samples and not outcome.done()}
 
     async def declare(self, stub: ConduitServiceStub, client: bytes) -> None:
         """Declare the publisher and resend pending batches. Internal: called on each attach. Raises `AioRpcError`."""
         request = self._request()
         request.client = client
-        self.number = (await stub.DeclarePublisher(request, timeout=TIMEOUT)).declaration
+        response = await stub.DeclarePublisher(request, timeout=TIMEOUT)
+        self.number, self._reads_more = response.declaration, response.reads_more
         self._stub, self.client = stub, client
         await self._stop()
         # A new attachment knows nothing about the samples that the previous one accepted.
         self._unknown += self._accepted - self._drained
         self._drained, self._lost_before = self._accepted, self.lost_samples
-        self._discarded = 0
+        self._discarded = self._settled_stop = 0
         if not self._error:
             self._running = asyncio.ensure_future(self._run(client))
 
@@ -388,6 +431,10 @@ class Publisher:
     def fail(self, error: Exception) -> None:
         """Fail all pending and future batches. Internal: called by the attachment."""
         self._error = self._error or error
+        _wake(self._unwritten, self._error)
+        for _, batch in self._unwritten.values():
+            batch.settled.cancel()
+        self._unwritten.clear()
         for batch in self._pending:
             if not batch.settled.done():
                 batch.settled.set_exception(error)
@@ -401,16 +448,16 @@ class Publisher:
         if self._error:
             raise self._error
 
-    async def _wait_for_subscribers(self, *, durable: bool, skip_suspended: bool) -> bool:
-        """Wait until there is no obstacle, and return whether there was one."""
-        reported = ""
+    async def _has_audience(self, needed: pb.Audience) -> bool:
+        """Wait until there is no obstacle. Return False if there was one, or a restarted node has to be asked again."""
+        client, reported = self.client, ""
         while True:
             status = await self._status()
             if status.unreliable:
                 raise ValueError(UNRELIABLE)
-            obstacle = _audience(status).obstacle(durable=durable, skip_suspended=skip_suspended)
+            obstacle = _audience(status).obstacle(durable=needed.durable, skip_suspended=needed.skip_suspended)
             if not obstacle:
-                return bool(reported)
+                return not reported and self.client == client
             if obstacle != reported:
                 log.warning("samples are waiting", reason=obstacle)
                 reported = obstacle
@@ -459,7 +506,7 @@ class Publisher:
     async def _drain(self, position: int | None, suspended: pb.Suspended) -> pb.DrainPublisherResponse | None:
         """Return the node's confirmation, or None if the call timed out or the attachment was lost."""
         await self._until_ready()
-        client, accepted = self.client, self._accepted
+        client, accepted, settled_stop = self.client, self._accepted, self._settled_stop
         request = pb.DrainPublisherRequest(client=client, publisher=self.number, position=position, suspended=suspended)
         try:
             with cancellable(cancel_requests()):
@@ -472,7 +519,18 @@ class Publisher:
             self._count_discarded(response.discarded)
             if not response.suspended_peer:
                 self._drained = max(self._drained, accepted)
+            if position is not None:
+                self._drains[suspended].record(Span(client, position, settled_stop), response)
         return response
+
+    def _note_drained(self, client: bytes, position: int, response: pb.DrainPublisherResponse) -> None:
+        """Apply the confirmation that has come with a stream's outcomes."""
+        self._count_lost(response.lost)
+        self._count_discarded(response.discarded)
+        later = max(0, self._settled_stop - position - response.taken)
+        self._drained = max(self._drained, self._accepted - later)
+        for shared in self._drains.values():
+            shared.record(Span(client, position, self._settled_stop), response)
 
     def _count_discarded(self, discarded: int) -> None:
         if discarded > self._discarded:
@@ -496,7 +554,7 @@ class Publisher:
         requests = HeartbeatWriter(call.write)
         beginning = asyncio.ensure_future(self._begin(requests, client))
         try:
-            await self._read(call)
+            await self._read(call, client)
         except AioRpcError as error:
             if is_lost(error) or is_proxy_refusal(error):
                 if may_be_cut(error) and (oldest := self._oldest_batch()):
@@ -548,7 +606,8 @@ class Publisher:
             is_paced = any(each.was_cut for each in batches) and may_be_too_large(size)
             for batch in batches:
                 batch.again = True
-                ok = ok and await self._write(requests, pb.PublishRequest(samples=batch.samples))
+                request = pb.PublishRequest(samples=batch.samples, audience=batch.audience)
+                ok = ok and await self._write(requests, request)
                 if ok and is_paced:
                     await self._until_settled(batch)
             if ok:
@@ -571,19 +630,23 @@ class Publisher:
             return False
         return True
 
-    async def _read(self, call: Any) -> None:
+    async def _read(self, call: Any, client: bytes) -> None:
         """Resolve batches as their outcomes arrive. Raises `AioRpcError` when the stream ends."""
         with raise_if_interrupted(lambda: failed("the stream was cut off")):
             async for response in call:
                 self._count_lost(response.lost)
                 for result in response.results:
                     self._settle(result)
+                if response.HasField("drained"):
+                    self._note_drained(client, response.drained_position, response.drained)
         raise failed("the service has ended the stream")
 
     def _settle(self, result: pb.BatchResult) -> None:
         self._accepted += result.accepted - result.unmatched
         self.unmatched += result.unmatched
         position = result.position
+        if result.accepted:
+            self._settled_stop = position + result.accepted
         for _ in range(result.count):
             if not self._pending:
                 self.fail(ProtocolError("the service reported outcomes for batches that were not sent"))
@@ -593,6 +656,16 @@ class Publisher:
             position += len(batch.samples)
             if not batch.settled.done():
                 batch.settled.set_result(_to_result(batch, result))
+
+
+def _wake(callers: Iterable[asyncio.Future[None]], error: Exception | None = None) -> None:
+    for written in callers:
+        if written.done():
+            continue
+        if error:
+            written.set_exception(error)
+        else:
+            written.set_result(None)
 
 
 def _audience(status: pb.GetPublisherResponse) -> Audience:

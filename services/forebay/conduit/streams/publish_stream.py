@@ -6,7 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING
 
 from forebay.conduit.errors import stopping, translate_errors
-from forebay.conduit.streams.outcomes import OutcomeBuffer
+from forebay.conduit.streams.outcomes import BatchOutcome, OutcomeBuffer
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.conduits.discards import Attempt
 from forebay.runtime.grpc.response_size import (
@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
 MAX_UNSENT_OUTCOMES = 4096
 """Number of unsent results at which the stream stops reading requests."""
+BATCHES_PER_TURN = 256
+"""Batches of one request after which other work gets a turn."""
 
 
 class PublishStream:
@@ -36,6 +38,9 @@ class PublishStream:
         self._working: asyncio.Task[None] | None = None
         self._wants_heartbeats = False
         self._is_publishing = False
+        self._drained: pb.DrainPublisherResponse | None = None
+        """The confirmation for the next response, which counts from `_drained_position`."""
+        self._drained_position = 0
 
     def end(self) -> None:
         """Stop reading requests. The outcomes of completed batches are still sent."""
@@ -65,7 +70,7 @@ class PublishStream:
                 if results or lost > self._lost:
                     self._lost = lost
                     self._room.set()
-                    for part in split(pb.PublishResponse(results=results, lost=lost)):
+                    for part in self._responses(results, lost):
                         yield part
                 else:
                     await self._changed.wait()
@@ -77,20 +82,54 @@ class PublishStream:
         finally:
             working.cancel()
 
+    def _responses(self, results: list[pb.BatchResult], lost: int) -> list[pb.PublishResponse]:
+        parts = list(split(pb.PublishResponse(results=results, lost=lost)))
+        if self._drained:
+            parts[-1].drained.CopyFrom(self._drained)
+            parts[-1].drained_position = self._drained_position
+            self._drained = None
+        return parts
+
     async def _work(self, opening: pb.PublishRequest, requests: AsyncIterator[pb.PublishRequest]) -> None:
-        await self._publish(opening)
+        await self._handle(opening)
         async for request in requests:
             self._wants_heartbeats |= not request.samples
-            await self._publish(request)
+            await self._handle(request)
+
+    async def _handle(self, request: pb.PublishRequest) -> None:
+        position = None
+        for number, batch in enumerate((request, *request.more), 1):
+            has_audience = batch.HasField("audience")
+            outcome = await self._publish(batch, has_audience=has_audience)
+            self._outcomes.add(outcome)
+            self._changed.set()
+            if has_audience and outcome.accepted and position is None:
+                position = outcome.position
             while len(self._outcomes) >= MAX_UNSENT_OUTCOMES:
                 self._room.clear()
                 await self._room.wait()
+            if number % BATCHES_PER_TURN == 0:
+                await asyncio.sleep(0)
+        if position is not None:
+            await self._confirm(self._drained_position if self._drained else position)
 
-    async def _publish(self, request: pb.PublishRequest) -> None:
+    async def _publish(self, batch: pb.PublishRequest, *, has_audience: bool) -> BatchOutcome:
         # The first request may only name the publisher and have no samples.
+        samples = batch.samples[:]
+        if has_audience:
+            durable, skip = batch.audience.durable, batch.audience.skip_suspended
+            if refusal := self._publisher.check_audience(len(samples), durable=durable, skip_suspended=skip):
+                return refusal
         self._is_publishing = True
-        samples = request.samples[:]
-        outcome = await self._publisher.publish(Attempt(samples) if request.stop_at_unmatched else samples)
+        outcome = await self._publisher.publish(Attempt(samples) if batch.stop_at_unmatched else samples)
         self._is_publishing = False
-        self._outcomes.add(outcome)
-        self._changed.set()
+        return outcome
+
+    async def _confirm(self, position: int) -> None:
+        """Spare the client a call of DrainPublisher, if that needs no wait, which would hold up the next batches."""
+        if taken := await self._publisher.taken_now(position):
+            handle = self._publisher.handle
+            self._drained_position = position
+            self._drained = pb.DrainPublisherResponse(
+                lost=handle.lost, discarded=handle.discarded, taken=taken, suspended_peer=b""
+            )

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from contextlib import suppress
 from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.conduit.streams.attachments import Quota
 from forebay.conduit.streams.outcomes import BatchOutcome
-from forebay.protocols.conduit.audience import POLL_INTERVAL
+from forebay.protocols.conduit.audience import NO_AUDIENCE, POLL_INTERVAL, UNRELIABLE
 from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.errors import ConduitError, SampleTooLargeError, UnknownPublisherError, WindowFullError
 from forebay.protocols.conduit.transport.watches import until_clear
@@ -67,6 +68,29 @@ class Publisher:
             outcome = await self._published(samples)
         self._counters.add(outcome)
         return outcome
+
+    def check_audience(self, samples: int, *, durable: bool, skip_suspended: bool) -> BatchOutcome | None:
+        """Return the refusal of a batch that would not reach the subscribers that it needs."""
+        if not self.handle.exists:
+            problem = "the publisher was removed"
+        elif not self.handle.settings.reliable:
+            problem = UNRELIABLE
+        else:
+            audience = self._runtime.audience(self.handle.number)
+            problem = audience.obstacle(durable=durable, skip_suspended=skip_suspended)
+        return BatchOutcome(refused=samples, reason=NO_AUDIENCE, problem=problem) if problem else None
+
+    async def taken_now(self, position: int) -> int:
+        """Return how many samples from `position` are delivered, or 0 if `outcome` would wait or skip a peer."""
+        if not self.handle.exists or (self._spill_queue and self._spill_queue.busy):
+            return 0
+        self._runtime.core.deliver_locally(time.monotonic())
+        try:
+            async with asyncio.timeout(0):
+                outcome = await self.outcome(position, skip_suspended=True)
+        except (TimeoutError, UnknownPublisherError):
+            return 0
+        return 0 if outcome.suspended_peer else outcome.taken
 
     async def drained(self, position: int | None = None) -> None:
         """Wait until all accepted samples are acknowledged, stored or lost. Raises `UnknownPublisherError`."""

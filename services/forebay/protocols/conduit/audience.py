@@ -10,6 +10,8 @@ NO_PEER = (
 )
 SKIPPED_PEER = "a subscribing peer has not confirmed the resource, because it is unreachable or has refused it"
 UNRELIABLE = "the publisher is unreliable, so nothing acknowledges its samples: declare it with reliable=True"
+NO_AUDIENCE = "NO_AUDIENCE"
+"""The reason for refusing a batch that has to wait for its subscribers."""
 POLL_INTERVAL = 0.2
 """Seconds between two checks of a publisher that waits for subscribers."""
 

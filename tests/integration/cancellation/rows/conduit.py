@@ -21,7 +21,10 @@ class ConduitWorld(World):
         return node.clients, node.publishers, node.subscribers, declared, await open_calls(self.server)
 
     async def bystander(self):
-        await self.publisher.publish([b"bystander"])
+        published, attempts = await asyncio.gather(
+            self.publisher.publish([b"bystander"]), self.publisher.deliver([b"beside"])
+        )
+        assert (published.accepted, attempts) == (1, 1)
         while b"bystander" not in (await anext(self.subscription)).samples:
             pass
         assert (self.attachment.attachments, self.subscription.missed) == (1, 0)

@@ -36,6 +36,7 @@ class FakeStream(ScriptedCall):
 class FakeNode(ScriptedService):
     def __init__(self):
         super().__init__()
+        self._position = 0
         self.batches = []
         """The published samples, joined for each batch."""
         self.results = deque()
@@ -58,20 +59,26 @@ class FakeNode(ScriptedService):
     def report(self, **result):
         self.streams[-1].send(pb.PublishResponse(results=[pb.BatchResult(count=1, **result)]))
 
+    def _publish_all(self, request):
+        for batch in (request, *request.more):
+            self._publish(batch)
+
     def _publish(self, request):
         result = {"accepted": len(request.samples)}
         if request.samples:
             self.batches.append(b"".join(request.samples))
             result = self.results.popleft() if self.results else result
         if result is not None:
-            self.report(**result)
+            self.report(**{"position": self._position, **result})
+            self._position += result.get("accepted", 0)
 
     def Attach(self, request):  # noqa: N802
         self.attaches.append(FakeStream(pb.AttachResponse(client=b"%d" % len(self.attaches), peer_id=b"node")))
         return self.attaches[-1]
 
     def Publish(self):  # noqa: N802
-        self.streams.append(FakeStream(on_write=self._publish))
+        self._position = 0
+        self.streams.append(FakeStream(on_write=self._publish_all))
         return self.streams[-1]
 
     def Subscribe(self, request):  # noqa: N802

@@ -133,7 +133,12 @@ class ScriptedService:
         self.streams.append(ScriptedCall())
         return self.streams[-1]
 
-    DeclareSubscriber = DeclarePublisher = DeclareToken
+    async def DeclarePublisher(self, request, **options):  # noqa: N802
+        number = (await self.DeclareToken(request, **options)).declaration
+        return pb.DeclarePublisherResponse(declaration=number, reads_more=self.reads_more)
+
+    reads_more = False
+    DeclareSubscriber = DeclareToken
     Answer = Publish
 
     def Subscribe(self, request):  # noqa: N802

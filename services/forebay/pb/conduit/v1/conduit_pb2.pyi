@@ -225,10 +225,12 @@ class DeclarePublisherRequest(_message.Message):
     def __init__(self, client: _Optional[bytes] = ..., uri: _Optional[str] = ..., rid: _Optional[int] = ..., conduit: _Optional[int] = ..., reliable: _Optional[bool] = ..., congestion: _Optional[_Union[Congestion, str]] = ..., deadline: _Optional[_Union[datetime.timedelta, _duration_pb2.Duration, _Mapping]] = ..., switching: _Optional[bool] = ..., history: _Optional[int] = ...) -> None: ...
 
 class DeclarePublisherResponse(_message.Message):
-    __slots__ = ("declaration",)
+    __slots__ = ("declaration", "reads_more")
     DECLARATION_FIELD_NUMBER: _ClassVar[int]
+    READS_MORE_FIELD_NUMBER: _ClassVar[int]
     declaration: int
-    def __init__(self, declaration: _Optional[int] = ...) -> None: ...
+    reads_more: bool
+    def __init__(self, declaration: _Optional[int] = ..., reads_more: _Optional[bool] = ...) -> None: ...
 
 class Period(_message.Message):
     __slots__ = ("origin", "period", "duration")
@@ -305,24 +307,40 @@ class UndeclareResponse(_message.Message):
     def __init__(self, taken: _Optional[int] = ...) -> None: ...
 
 class PublishRequest(_message.Message):
-    __slots__ = ("client", "publisher", "samples", "stop_at_unmatched")
+    __slots__ = ("client", "publisher", "samples", "stop_at_unmatched", "audience", "more")
     CLIENT_FIELD_NUMBER: _ClassVar[int]
     PUBLISHER_FIELD_NUMBER: _ClassVar[int]
     SAMPLES_FIELD_NUMBER: _ClassVar[int]
     STOP_AT_UNMATCHED_FIELD_NUMBER: _ClassVar[int]
+    AUDIENCE_FIELD_NUMBER: _ClassVar[int]
+    MORE_FIELD_NUMBER: _ClassVar[int]
     client: bytes
     publisher: int
     samples: _containers.RepeatedScalarFieldContainer[bytes]
     stop_at_unmatched: bool
-    def __init__(self, client: _Optional[bytes] = ..., publisher: _Optional[int] = ..., samples: _Optional[_Iterable[bytes]] = ..., stop_at_unmatched: _Optional[bool] = ...) -> None: ...
+    audience: Audience
+    more: _containers.RepeatedCompositeFieldContainer[PublishRequest]
+    def __init__(self, client: _Optional[bytes] = ..., publisher: _Optional[int] = ..., samples: _Optional[_Iterable[bytes]] = ..., stop_at_unmatched: _Optional[bool] = ..., audience: _Optional[_Union[Audience, _Mapping]] = ..., more: _Optional[_Iterable[_Union[PublishRequest, _Mapping]]] = ...) -> None: ...
+
+class Audience(_message.Message):
+    __slots__ = ("durable", "skip_suspended")
+    DURABLE_FIELD_NUMBER: _ClassVar[int]
+    SKIP_SUSPENDED_FIELD_NUMBER: _ClassVar[int]
+    durable: bool
+    skip_suspended: bool
+    def __init__(self, durable: _Optional[bool] = ..., skip_suspended: _Optional[bool] = ...) -> None: ...
 
 class PublishResponse(_message.Message):
-    __slots__ = ("results", "lost")
+    __slots__ = ("results", "lost", "drained", "drained_position")
     RESULTS_FIELD_NUMBER: _ClassVar[int]
     LOST_FIELD_NUMBER: _ClassVar[int]
+    DRAINED_FIELD_NUMBER: _ClassVar[int]
+    DRAINED_POSITION_FIELD_NUMBER: _ClassVar[int]
     results: _containers.RepeatedCompositeFieldContainer[BatchResult]
     lost: int
-    def __init__(self, results: _Optional[_Iterable[_Union[BatchResult, _Mapping]]] = ..., lost: _Optional[int] = ...) -> None: ...
+    drained: DrainPublisherResponse
+    drained_position: int
+    def __init__(self, results: _Optional[_Iterable[_Union[BatchResult, _Mapping]]] = ..., lost: _Optional[int] = ..., drained: _Optional[_Union[DrainPublisherResponse, _Mapping]] = ..., drained_position: _Optional[int] = ...) -> None: ...
 
 class GetPublisherRequest(_message.Message):
     __slots__ = ("client", "publisher")

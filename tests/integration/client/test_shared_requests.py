@@ -1,0 +1,186 @@
+"""Concurrent calls get their own outcomes from real services, of this release and of 0.9.0."""
+
+import asyncio
+import gc
+import os
+from functools import partial
+from unittest.mock import patch
+
+import pytest
+
+from compat.released_code import extract
+from forebay.client import ArticleTooLargeError, ClosedError, Outcome, OutfeedClient
+from forebay.client.conduitservice import ConduitClient
+from forebay.testing import TemporaryServices
+from forebay.testing.manifests import resource
+from integration.cancellation.rows import router
+from support.common.environment import CHECKOUT
+from support.common.eventually import eventually
+from support.outfeed.articles import compose_article
+
+pytestmark = pytest.mark.quick
+
+SPILLING = {"spillRef": {"name": "test"}}
+SAMPLES = [b"%03d" % number for number in range(300)]
+MANIFESTS = [
+    resource("Outfeed", "news", SPILLING),
+    resource("ConduitNode", "near", SPILLING),
+    resource("ConduitNode", "far", {"peers": ["udp/near-conduitnode-pods:7448"]}),
+]
+
+
+@pytest.fixture(scope="module", params=["", pytest.param("0aecfc50", marks=pytest.mark.slow)], ids=["current", "0.9.0"])
+def services(request, tmp_path_factory):
+    release = request.param
+    code = extract(release, tmp_path_factory.mktemp("code") / "release", "services") if release else CHECKOUT
+    with patch.dict(os.environ, PYTHONPATH=str(code / "services")), TemporaryServices(*MANIFESTS) as running:
+        running.is_current = not release
+        yield running
+
+
+@pytest.fixture
+async def conduit(services):
+    async with ConduitClient.from_secret(services.secret("ConduitNode", "near")) as client:
+        yield client
+
+
+@pytest.fixture
+async def attachment(conduit):
+    async with conduit.attach("test") as attachment:
+        yield attachment
+
+
+@pytest.fixture
+async def outfeed(services):
+    async with OutfeedClient.from_secret(services.secret("Outfeed")) as client:
+        yield client
+
+
+def count_calls(stub, method):
+    return patch.object(stub, method, wraps=getattr(stub, method))
+
+
+async def read(subscription, count):
+    samples = []
+    while len(samples) < count:
+        samples += (await anext(subscription)).samples
+    return samples
+
+
+async def test_deliveries_arrive_once_and_in_order_beside_one_that_fails(services, attachment):
+    subscription, publisher = await attachment.subscribe("/local"), await attachment.publisher("/local")
+    with count_calls(publisher._stub, "DrainPublisher") as drains:
+        await publisher.deliver([b"first"])
+        assert drains.call_count == (0 if services.is_current else 1)
+        calls = [publisher.deliver([sample]) for sample in SAMPLES]
+        calls.insert(7, publisher.deliver([b""] * 70_000))
+        results = await asyncio.gather(*calls, return_exceptions=True)
+    assert isinstance(results.pop(7), ValueError)
+    assert set(results) == {1}
+    first, *received = await read(subscription, 1 + len(SAMPLES))
+    if services.is_current:  # An earlier node answers the checks of the subscribers in any order.
+        assert (received, drains.call_count < 10) == (SAMPLES, True)
+    assert (first, sorted(received)) == (b"first", SAMPLES)
+
+
+async def test_deliveries_to_another_node_are_confirmed(services, attachment):
+    async with ConduitClient.from_secret(services.secret("ConduitNode", "far")) as far, far.attach() as other:
+        subscription, publisher = await other.subscribe("/remote"), await attachment.publisher("/remote")
+        await publisher.deliver([b"first"])
+        assert set(await asyncio.gather(*(publisher.deliver([sample]) for sample in SAMPLES))) == {1}
+        assert sorted(await read(subscription, 1 + len(SAMPLES))) == [*SAMPLES, b"first"]
+
+
+async def test_durable_delivery_waits_alone_and_is_stored_when_it_returns(conduit, attachment):
+    subscription, publisher = await attachment.subscribe("/kept"), await attachment.publisher("/kept")
+    waiting = [asyncio.create_task(publisher.deliver([sample], durable=True)) for sample in SAMPLES[:20]]
+    await asyncio.gather(publisher.deliver([b"plain"]), publisher.publish([b"plain"]))
+    assert await read(subscription, 2) == [b"plain"] * 2
+    assert not any(each.done() for each in waiting)
+    await conduit.create_subscription("kept", "/kept")
+    assert set(await asyncio.gather(*waiting)) == {1}
+    assert await conduit.delete_subscription("kept") == 20
+
+
+async def test_unreliable_publisher_cannot_deliver(attachment):
+    await attachment.subscribe("/lossy")
+    publisher = await attachment.publisher("/lossy", reliable=False)
+    with pytest.raises(ValueError, match="the publisher is unreliable"):
+        await publisher.deliver([b"17"])
+
+
+def articles(*names):
+    return [compose_article(name).content for name in names]
+
+
+def outcomes(verdicts):
+    return [(each.first, each.count, each.outcome) for each in verdicts]
+
+
+async def test_offers_share_one_stream_and_get_their_own_verdicts(outfeed):
+    offers = [articles("a"), [*articles("b", "c"), b"invalid"], articles("a"), [], [bytes(17 << 20)], [17]]
+    with count_calls(outfeed._shared, "_open_stream") as streams:
+        streams_of_calls = [outfeed.offer(each) for each in offers]
+        *verdicts, too_large, wrong = await asyncio.gather(*streams_of_calls, return_exceptions=True)
+    assert list(map(outcomes, verdicts)) == [
+        [(0, 1, Outcome.OUTCOME_NO_PEER)],
+        [(0, 2, Outcome.OUTCOME_NO_PEER), (2, 1, Outcome.OUTCOME_REJECTED)],
+        [(0, 1, Outcome.OUTCOME_DUPLICATE)],
+        [],
+    ]
+    assert (type(too_large), type(wrong), streams.call_count) == (ArticleTooLargeError, TypeError, 1)
+    counts = streams_of_calls[1].counts
+    assert (counts.offered, counts.no_peer, counts.rejected) == (3, 2, 1)
+
+
+async def test_cancelled_offer_that_was_not_sent_is_withdrawn_alone(outfeed):
+    first, second = (asyncio.ensure_future(outfeed.offer(articles(name))) for name in ("withdrawn", "kept"))
+    await asyncio.sleep(0)
+    first.cancel()
+    assert outcomes(await second) == outcomes(await outfeed.offer(articles("withdrawn")))
+
+
+async def test_offer_continues_on_its_own_stream_after_a_failure(outfeed):
+    async def fail_after_one_verdict(source):
+        async for verdict in outfeed.offer([await anext(source)]):
+            yield verdict
+        raise ClosedError("a fake failure")
+
+    with patch.object(outfeed._shared, "_open_stream", fail_after_one_verdict):
+        verdicts = await asyncio.gather(outfeed.offer(articles("d", "e")), outfeed.offer(articles("f")))
+    new = Outcome.OUTCOME_NO_PEER
+    assert list(map(outcomes, verdicts)) == [[(0, 1, new), (1, 1, new)], [(0, 1, new)]]
+
+
+async def test_closing_the_client_ends_a_shared_offer(outfeed):
+    offering = asyncio.ensure_future(outfeed.offer(articles("late")))
+    await asyncio.sleep(0)
+    await outfeed.close()
+    with pytest.raises(ClosedError):
+        await offering
+
+
+async def test_only_an_offer_that_is_never_used_warns(outfeed, caplog):
+    await outfeed.offer(articles("awaited"))
+    assert [each async for each in outfeed.offer(articles("iterated"))]
+    gc.collect()
+    assert "sent nothing" not in caplog.text
+    outfeed.offer(articles("forgotten"))
+    assert "an offer has sent nothing" in caplog.text
+
+
+async def test_tight_router_loop_keeps_its_order_and_lets_other_tasks_run(tmp_path):
+    async with router.world(tmp_path) as world:
+        turns, received = [], []
+        await world.process.thread("sink", partial(record, received))
+        for number in range(2000):
+            asyncio.get_running_loop().call_soon(lambda: turns.append(len(received)))
+            world.caller.send("sink", "number", b"%d" % number)
+            await world.caller.drain()
+        assert len(turns) > 1000
+        await eventually(lambda: len(received) == 2000)
+    assert received == list(range(2000))
+
+
+async def record(received, _thread, message):
+    received.append(int(message.body))
