@@ -19,6 +19,7 @@ bench: venv ## Install the rivals and measure the figures of docs/performance.md
 	$(BENCH) bench.router_bench --rows request tcp-request grpc-request calls-request router grpc calls calls-group calls-pool
 	$(BENCH) bench.conduit_bench --rows defaults large round-trip fleet
 	$(BENCH) bench.conduit_grpc_bench
+	$(BENCH) bench.calls_bench
 	$(BENCH) bench.spark_bench --sizes 150000
 	$(BENCH) bench.archive_rate_bench
 	$(BENCH) bench.replay_rate_bench
@@ -96,6 +97,10 @@ bench-conduit: venv ## Measure conduit against zenoh (SCALE=10 for ten times as 
 .PHONY: bench-conduit-grpc
 bench-conduit-grpc: venv ## Compare conduit's gRPC interface with release 0.7.0
 	$(BENCH) bench.conduit_grpc_bench $(ARGS)
+
+.PHONY: bench-calls
+bench-calls: venv ## Compare the CPU time of the Python clients' ordinary calls with release 0.9.0
+	$(BENCH) bench.calls_bench $(ARGS)
 
 .PHONY: bench-router
 bench-router: venv ## Measure router against nats-server (SCALE=10 for the full sizes)
