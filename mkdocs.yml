@@ -61,6 +61,7 @@ nav:
           - store/consuming.md
           - store/failures.md
           - guides/accounts.md
+          - guides/web.md
           - store/amqp.md
       - Connect devices:
           - guides/devices.md
