@@ -49,20 +49,26 @@ def read_manifests(manifests: Iterable[Manifest]) -> list[Resource]:
     """Return copies of the resources in mappings, files and directories. Raises `StartError`."""
     found: list[Resource] = []
     for manifest in manifests:
-        documents = [dict(manifest)] if isinstance(manifest, Mapping) else _read_path(Path(manifest))
-        for document in documents:
-            found += _resources_in(json.loads(json.dumps(document, default=str)), manifest)
+        if isinstance(manifest, Mapping):
+            found += _resources_in(_as_json(dict(manifest)), manifest)
+        else:
+            found += _read_path(Path(manifest))
     return found
 
 
-def _read_path(path: Path) -> Iterator[object]:
+def _as_json(document: object) -> object:
+    return json.loads(json.dumps(document, default=str))
+
+
+def _read_path(path: Path) -> Iterator[Resource]:
     files = sorted(each for each in path.iterdir() if each.suffix in SUFFIXES) if path.is_dir() else [path]
     for file in files:
         if file.stem == "kustomization":
             raise StartError(f"{file} is a kustomization: save the output of `kubectl kustomize`, and pass that file")
         try:
-            yield from _parse(file)
-        except (OSError, ValueError) as error:
+            for document in _parse(file):
+                yield from _resources_in(_as_json(document), file)
+        except (OSError, ValueError, TypeError, RecursionError) as error:
             raise StartError(f"cannot read the manifest {file}: {error}") from error
 
 
@@ -76,7 +82,7 @@ def _parse(file: Path) -> list[object]:
         raise StartError(f"reading {file} needs PyYAML: run `pip install pyyaml`") from None
     try:
         return [each for each in yaml.safe_load_all(text) if each is not None]
-    except (yaml.YAMLError, RecursionError) as error:
+    except yaml.YAMLError as error:
         raise ValueError(error) from error
 
 

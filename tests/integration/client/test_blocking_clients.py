@@ -122,6 +122,15 @@ def test_on_event_may_block_and_call_its_thread(services):
     assert isinstance(events.get(), Dropped)
 
 
+def test_exit_in_a_handler_ends_only_its_thread(services):
+    process = services.router()
+    quitter, caller = process.thread("quitter", lambda *_: sys.exit(3)), process.thread("survivor")
+    caller.send("quitter", "stop")
+    assert "a callback raised SystemExit(3)" in str(quitter.ended.exception())
+    process.thread("successor", echo)
+    assert caller.request("successor", "ping", b"17").body == b"17"
+
+
 def test_send_waits_for_a_full_recipient_and_sends_nothing_at_its_timeout(services):
     may_work, handled = threading.Event(), []
     with SyncProcess(services.address_of("Router"), "flood") as process:

@@ -73,6 +73,8 @@ async def test_external_spill_is_replaced_keeps_its_data_in_an_outage_and_ends()
     ("name", "content", "problem"),
     [
         ("a.yaml", "a: [", "cannot read the manifest"),
+        ("a.yaml", "&a [*a]", "cannot read the manifest"),
+        ("a.yaml", "2020-01-01: a", "cannot read the manifest"),
         ("a.json", "{", "cannot read the manifest"),
         ("a.yaml", "- 1", "without a `kind`"),
         ("a.yaml", "", "have no service"),

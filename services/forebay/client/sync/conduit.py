@@ -20,7 +20,7 @@ from forebay.client.conduitservice.pods import Pods
 from forebay.client.secret import mount_of, read_pods
 from forebay.client.sync.background import LOOP, SyncClient
 from forebay.client.sync.end_future import EndFuture
-from forebay.client.sync.wrapping import SyncHandle, blocking, listing, opening, receive, refuse_async
+from forebay.client.sync.wrapping import SyncHandle, blocking, listing, opening, receive, refuse_async, without_exit
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.arguments import Directory, Seconds, as_seconds
 
@@ -184,7 +184,7 @@ class SyncAttachment(SyncHandle[Attachment]):
         refuse_async("answer", answer)
 
         async def answer_in_thread(query: pb.PeerQuery) -> list[tuple[str, bytes]]:
-            return await asyncio.to_thread(lambda: list(answer(query)))
+            return await asyncio.to_thread(without_exit(lambda: list(answer(query))))
 
         return opening(Attachment.answer, SyncResponder)(self, uri, answer_in_thread)
 

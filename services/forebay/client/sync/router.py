@@ -16,7 +16,7 @@ from forebay.client.router import Event, Process, ProcessSettings, QueueLimits, 
 from forebay.client.secret import read_secret
 from forebay.client.sync.background import DEFAULT_TIMEOUT, LOOP, SyncClient
 from forebay.client.sync.end_future import EndFuture
-from forebay.client.sync.wrapping import SyncHandle, awaitable, blocking, refuse_async, self_timed
+from forebay.client.sync.wrapping import SyncHandle, awaitable, blocking, refuse_async, self_timed, without_exit
 from forebay.protocols.router.address import check_name
 from forebay.protocols.router.endpoint.handler_errors import OnError
 from forebay.protocols.router.endpoint.handlers import BlockingHandler
@@ -204,14 +204,18 @@ class SyncProcess(SyncClient[_ProcessOpener]):
         async def start(opener: _ProcessOpener) -> SyncThread:
             async def report(_thread: Thread, event: Event) -> None:
                 if on_event:
-                    refuse_awaitable(
-                        "on_event", await asyncio.to_thread(on_event, started, event), "use a plain function"
-                    )
+                    result = await asyncio.to_thread(without_exit(on_event), started, event)
+                    refuse_awaitable("on_event", result, "use a plain function")
 
             process = await opener.opened()
             _OPEN_PROCESSES.add(self)
             thread = await process.thread(
-                name, handler, on_event=on_event and report, queue=queue, manual_ack=manual_ack, on_error=on_error
+                name,
+                handler and without_exit(handler),
+                on_event=on_event and report,
+                queue=queue,
+                manual_ack=manual_ack,
+                on_error=on_error,
             )
             started = SyncThread(thread, self)
             return started

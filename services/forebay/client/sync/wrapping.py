@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from functools import wraps
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 
+from forebay.client.errors import ClientError
 from forebay.client.store.worker import is_async
 from forebay.client.sync.background import LOOP, SyncClient
 from forebay.runtime.arguments import Seconds, as_seconds
@@ -112,3 +113,15 @@ def refuse_async(name: str, function: Callable[..., object] | None) -> None:
     """Raise `TypeError` for a coroutine function, which would share the event loop of all blocking clients."""
     if function is not None and is_async(function):
         raise TypeError(f"{name} is {function!r}: use a plain function, or the asyncio client for an async one")
+
+
+def without_exit(function: Callable[P, T]) -> Callable[P, T]:
+    """Turn a callback's `sys.exit` into an ordinary failure. It would end the event loop of all blocking clients."""
+
+    def call(*arguments: P.args, **options: P.kwargs) -> T:
+        try:
+            return function(*arguments, **options)
+        except (SystemExit, KeyboardInterrupt) as error:
+            raise ClientError(f"a callback raised {error!r}: end the program from its main thread") from error
+
+    return call
