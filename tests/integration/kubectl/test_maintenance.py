@@ -168,3 +168,14 @@ async def test_wrong_targets_are_refused(site, namespace):
     await site.run("suspend", "scheduledbackup/nightly")
     assert "no backup would start" in await site.run("backup-now", "nightly", status=1)
     assert not site.annotation("spill/main", annotations.PURGE)
+
+
+async def test_manifest_can_suspend_what_the_plugin_has_unsuspended(site, apiserver):
+    await site.run("suspend", "compaction/merge")
+    await site.run("unsuspend", "compaction/merge")
+    suspended = site.manifests[2] | {"spec": site.manifests[2]["spec"] | {"suspend": True}}
+
+    # Like Helm 4, this does not force conflicts.
+    await in_thread(with_kubectl("--server-side"), apiserver, [suspended])
+
+    assert site.get("compaction/merge")["spec"]["suspend"]

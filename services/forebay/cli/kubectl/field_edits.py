@@ -11,8 +11,11 @@ from typing import Any, NamedTuple
 from forebay.api.conditions import LAST_APPLIED
 from forebay.cli.errors import CliError
 from forebay.cli.kubectl.cluster import PLURALS
+from forebay.cli.kubectl.errors import KubectlError
 from forebay.cli.kubectl.kubectl import REQUEST_TIMEOUT, Body, Kubectl
 from forebay.cli.kubectl.objects import Resource
+
+DISOWN_ATTEMPTS = 3
 
 
 class Field(NamedTuple):
@@ -49,6 +52,25 @@ def clear_field(kubectl: Kubectl, resource: Resource, field: Field) -> None:
         return
     _check_unstated(resource, field)
     _patch(kubectl, resource, field, "merge", _nested(field.path, None))
+    _disown(kubectl, resource, field)
+
+
+def _disown(kubectl: Kubectl, resource: Resource, field: Field) -> None:
+    """Give up the default that has replaced a removed field. An apply that changes it would otherwise conflict."""
+    for remaining in reversed(range(DISOWN_ATTEMPTS)):
+        current = Resource(kubectl.get(PLURALS[resource.kind], resource.name, "--show-managed-fields"))
+        managers = [each["manager"] for each in current.metadata.get("managedFields", ())]
+        if field.manager not in managers:
+            return
+        entry = f"/metadata/managedFields/{managers.index(field.manager)}"
+        patch = [{"op": "test", "path": f"{entry}/manager", "value": field.manager}, {"op": "remove", "path": entry}]
+        try:
+            _patch(kubectl, resource, field, "json", patch)
+        except KubectlError:  # Another write, such as that of the status, can reorder the entries.
+            if not remaining:
+                raise
+        else:
+            return
 
 
 def _patch(kubectl: Kubectl, resource: Resource, field: Field, patch_type: str, patch: object) -> None:
