@@ -9,6 +9,7 @@ import pytest
 from forebay.api import annotations
 from integration.kubectl.conftest import condition, operator_labels, pod_spec
 from support.common.environment import CACHE
+from support.common.eventually import eventually
 from support.common.prerequisites import missing
 from support.kube.access import as_stream, in_thread
 from support.kube.operator_namespace import resource
@@ -92,10 +93,10 @@ async def site(apiserver, namespace, plugin, tool):
     return site
 
 
-async def add_stateful_set(namespace):
+async def add_stateful_set(namespace, replicas=0):
     labels = operator_labels("conduitnode", "press")
     template = {"metadata": {"labels": labels}, "spec": pod_spec("node") | {"restartPolicy": "Always"}}
-    spec = {"replicas": 0, "selector": {"matchLabels": labels}, "template": template}
+    spec = {"replicas": replicas, "selector": {"matchLabels": labels}, "template": template}
     await namespace.create("StatefulSet", "press-conduitnode", labels, spec=spec)
 
 
@@ -179,3 +180,18 @@ async def test_manifest_can_suspend_what_the_plugin_has_unsuspended(site, apiser
     await in_thread(with_kubectl("--server-side"), apiserver, [suspended])
 
     assert site.get("compaction/merge")["spec"]["suspend"]
+
+
+async def test_stop_that_may_not_scale_does_not_pause_either(site, namespace, apiserver):
+    await namespace.status("ConduitNode", "press", observedGeneration=1, conditions=[condition("Ready")])
+    await add_stateful_set(namespace, replicas=1)
+    site.kubectl("create", "role", "editor", "--verb=get,list,patch", "--resource=conduitnodes,pods,statefulsets")
+    site.kubectl("create", "serviceaccount", "editor")
+    site.kubectl("create", "rolebinding", "editor", "--role=editor", f"--serviceaccount={namespace.name}:editor")
+    editor = apiserver.account(namespace.name, "editor")
+    await eventually(lambda: editor.can("patch", "conduitnodes", namespace.name), within=120)
+
+    printed = await site.run("stop", "conduitnode/press", "--kubeconfig", editor.kubeconfig, status=1)
+
+    assert "statefulsets/scale" in printed
+    assert not site.annotation("conduitnode/press", annotations.PAUSED)

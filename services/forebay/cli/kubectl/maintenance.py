@@ -49,12 +49,13 @@ def stop(kubectl: Kubectl, target: str) -> None:
     service = _find(kubectl, target)
     if service.kind not in SERVICES:
         raise InputError(f"{target}: {service.kind} is not a service kind", f"Use one of {', '.join(SERVICES)}.")
+    selector = f"--selector={MANAGED},{NAME}={service.kind.lower()},{INSTANCE}={service.name}"
+    _check_may_stop(kubectl, selector)
     set_field(kubectl, service, PAUSE, "true")
     with suppress(KubectlError):
         kubectl.run(
             "wait", PLURALS[service.kind], service.name, "--for=condition=Paused", f"--timeout={NOTICE_SECONDS}s"
         )
-    selector = f"--selector={MANAGED},{NAME}={service.kind.lower()},{INSTANCE}={service.name}"
     deadline = time.monotonic() + STOP_SECONDS
     while _scale_to_zero(kubectl, selector) or kubectl.items("pods", selector):
         if time.monotonic() > deadline:
@@ -64,6 +65,13 @@ def stop(kubectl: Kubectl, target: str) -> None:
             )
         time.sleep(POLL_SECONDS)
     echo(f"Stopped {service.title}. To start it again, run `kubectl forebay resume {target} -n {service.namespace}`.")
+
+
+def _check_may_stop(kubectl: Kubectl, selector: str) -> None:
+    """Raise for a missing permission, which would otherwise leave the service running and paused."""
+    kubectl.items("pods", selector)
+    for each in map(Object, kubectl.items("statefulsets.apps", selector)):
+        kubectl.run("scale", "statefulsets.apps", each.name, "--replicas=0", "--dry-run=server", REQUEST_TIMEOUT)
 
 
 def _scale_to_zero(kubectl: Kubectl, selector: str) -> bool:
