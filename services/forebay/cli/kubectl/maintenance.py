@@ -1,13 +1,11 @@
 """Pauses, stops and suspends resources, and asks the operator for backups and purges."""
 
 import time
-from contextlib import suppress
 from datetime import UTC, datetime
 
 from forebay.api import annotations
 from forebay.cli.errors import CliError, InputError
 from forebay.cli.kubectl.cluster import PLURALS, SERVICES, not_found, parse_kind
-from forebay.cli.kubectl.errors import KubectlError
 from forebay.cli.kubectl.field_edits import Field, clear_field, set_field
 from forebay.cli.kubectl.kubectl import REQUEST_TIMEOUT, Kubectl
 from forebay.cli.kubectl.objects import INSTANCE, MANAGED, NAME, Object, Resource
@@ -51,10 +49,14 @@ def stop(kubectl: Kubectl, target: str) -> None:
         raise InputError(f"{target}: {service.kind} is not a service kind", f"Use one of {', '.join(SERVICES)}.")
     selector = f"--selector={MANAGED},{NAME}={service.kind.lower()},{INSTANCE}={service.name}"
     _check_may_stop(kubectl, selector)
+    # Just after `resume`, the condition is still that of the earlier pause, while the operator starts the service.
+    is_current = PAUSE.value_in(service) == "true" or _operator_reports(kubectl, target, is_paused=False)
     set_field(kubectl, service, PAUSE, "true")
-    with suppress(KubectlError):
-        kubectl.run(
-            "wait", PLURALS[service.kind], service.name, "--for=condition=Paused", f"--timeout={NOTICE_SECONDS}s"
+    if not (is_current and _operator_reports(kubectl, target, is_paused=True)):
+        echo(
+            f"The operator has not confirmed the pause within {NOTICE_SECONDS} s. If it is only busy, it can still "
+            "start the service again, so repeat this command until it prints no warning.",
+            err=True,
         )
     deadline = time.monotonic() + STOP_SECONDS
     while _scale_to_zero(kubectl, selector) or kubectl.items("pods", selector):
@@ -65,6 +67,16 @@ def stop(kubectl: Kubectl, target: str) -> None:
             )
         time.sleep(POLL_SECONDS)
     echo(f"Stopped {service.title}. To start it again, run `kubectl forebay resume {target} -n {service.namespace}`.")
+
+
+def _operator_reports(kubectl: Kubectl, target: str, *, is_paused: bool) -> bool:
+    """Wait until the condition Paused is present or absent, and return whether that happened in time."""
+    deadline = time.monotonic() + NOTICE_SECONDS
+    while ("Paused" in _find(kubectl, target).conditions) != is_paused:
+        if time.monotonic() > deadline:
+            return False
+        time.sleep(POLL_SECONDS)
+    return True
 
 
 def _check_may_stop(kubectl: Kubectl, selector: str) -> None:
