@@ -10,9 +10,9 @@ from forebay_operator.compactions import Run, Schedule, State, newest_first
 from forebay_operator.compactions.backups import BackupHealth, due_run, last_backup, overdue_at
 from forebay_operator.compactions.run import format_time
 from forebay_operator.conditions.common import FALSE, TRUE, ConditionState, ResourceIssue, build_status
-from forebay_operator.conditions.compaction import MAX_EARLIER_RUNS
+from forebay_operator.conditions.compaction import MAX_EARLIER_RUNS, UNSUSPEND
 
-RERUN = f"to run it again, give the annotation {BACKUP_NOW} a new value"
+RERUN = f"to run it again, use `kubectl forebay backup-now`, which sets the annotation {BACKUP_NOW}"
 
 
 @dataclass
@@ -65,7 +65,7 @@ def _ready(observed: ObservedBackup, runs: list[Run], health: BackupHealth) -> C
     if observed.issue:
         return ConditionState(FALSE, *observed.issue)
     if observed.spec and observed.spec.suspend:
-        return ConditionState(TRUE, "Suspended", "no backups are taken; set spec.suspend to false to resume")
+        return ConditionState(TRUE, "Suspended", f"no backups are taken; {UNSUSPEND}")
     generation = observed.body["metadata"]["generation"]
     ended = next((run for run in runs if run.generation == generation and run.state.is_final), None)
     if ended and ended.state is State.OVERDUE:

@@ -137,7 +137,7 @@ def is_paused(resource: Body) -> bool:
 
 def paused_status(resource: Body, now: datetime) -> Body:
     """Return a resource's existing status with the Paused condition added."""
-    message = f"reconciliation is paused; remove the annotation {PAUSED_ANNOTATION} to resume"
+    message = f"reconciliation is paused; `kubectl forebay resume` removes the annotation {PAUSED_ANNOTATION}"
     state = ConditionState(TRUE, "ByAnnotation", message)
     conditions = set_condition(conditions_of(resource), "Paused", state, generation_of(resource), now)
     return {**resource.get("status", {}), "conditions": conditions}

@@ -16,6 +16,7 @@ from forebay_operator.compactions.planning import PICKUP_TIMEOUT, is_not_picked_
 from forebay_operator.compactions.run import format_time
 from forebay_operator.conditions.common import FALSE, TRUE, UNKNOWN, ConditionState, ResourceIssue, build_status
 
+UNSUSPEND = "to resume, remove spec.suspend from the manifest, or use `kubectl forebay unsuspend`"
 MAX_EARLIER_RUNS = 10
 
 MINUTES = int(PICKUP_TIMEOUT.total_seconds()) // 60
@@ -94,7 +95,7 @@ def compaction_ready(spec: CompactionSpec | None, issue: ResourceIssue | None) -
         reason, message = issue or ResourceIssue("Invalid", "the spec cannot be parsed")
         return ConditionState(FALSE, reason, message)
     if spec.suspend:
-        return ConditionState(TRUE, "Suspended", "no runs are started; set spec.suspend to false to resume")
+        return ConditionState(TRUE, "Suspended", f"no runs are started; {UNSUSPEND}")
     if spec.is_continuous:
         return ConditionState(TRUE, "Continuous", "one job runs continuously, and is restarted if it ends")
     if spec.schedule:

@@ -41,6 +41,10 @@ def test_paused_condition_keeps_its_transition_time():
     assert status["conditions"][0]["lastTransitionTime"] == STAMP
 
 
+def test_paused_condition_names_the_command_that_ends_it():
+    assert "kubectl forebay resume" in paused_status(PAUSED, NOW)["conditions"][0]["message"]
+
+
 def test_paused_condition_is_removed_on_resume():
     status = outfeed_status(with_status(HUB, paused_status(PAUSED, NOW)), workload(), [view(result(HUB))], 1, LATER)
     assert "Paused" not in [condition["type"] for condition in status["conditions"]]

@@ -104,7 +104,7 @@ async def test_failures_make_a_backup_overdue_until_a_requested_one_succeeds(env
     await env.finish("Error: create the bucket")
     assert env.state == ("RunFailed", False)
     assert env.condition(SCHEDULED_BACKUP, KEY.name, "Stalled") == ("True", "RunFailed")
-    assert BACKUP_NOW in env.status["conditions"][0]["message"]
+    assert "kubectl forebay backup-now" in env.status["conditions"][0]["message"]
     assert "create the bucket" in env.status["conditions"][0]["message"]
     for _ in range(12):
         await env.wait(24)
