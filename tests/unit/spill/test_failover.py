@@ -788,3 +788,23 @@ async def test_refusal_is_reported_while_redis_is_full_or_keeps_refusing_larger_
         assert (spill.full, spill.write_problem) == (False, "refused")
         await asyncio.sleep(1)
         assert spill.write_problem == ""
+
+
+@on_virtual_time
+async def test_write_is_held_if_the_only_replica_that_has_it_reconnects(redis):
+    spare = redis.replicas[1]
+    spare.priority = 0
+    redis.successor.is_frozen = True
+    redis.master.offset = redis.successor.offset = spare.offset = 1000
+
+    def reconnect():
+        # The master shows the offset 0 until the replica's next report.
+        spare.offset, spare.is_frozen = 0, True
+
+    async with connect(redis.url(), is_service=False) as spill:
+        redis.begin_failover()
+        redis.leader.round_trip = 0.2
+        await asyncio.sleep(0.1)
+        asyncio.get_running_loop().call_later(0.1, reconnect)
+        with pytest.raises(SpillUnavailableError, match="are replacing the master"):
+            await write(spill)

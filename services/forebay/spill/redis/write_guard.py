@@ -142,7 +142,9 @@ class ReplicatedWriteGuard:
         """Wait until every promotable replica has a write that `copies` of `online` have, or the state is STEADY."""
         deadline = time.monotonic() + HOLD_SECONDS
         await self._read_replication()
-        left = {each.endpoint for each in online} - {each.endpoint for each in self._replication.having()}
+        # A replica that has reconnected shows the offset 0 until its next report, so it counts as one that has left.
+        offsets = {each.endpoint: each.offset for each in self._replication.replicas}
+        left = [each for each in online if offsets.get(each.endpoint, -1) < each.offset]
         offset = self._replication.acknowledged_by(copies - len(left))
         while self._could_promote_another(self._replication.having(offset)):
             if self._state is State.FAILING_OVER:
