@@ -124,3 +124,23 @@ def test_held_change_removes_rules_and_networks():
 
 def test_held_key_file_replaces_and_removes_keys_but_adds_no_device():
     assert common_keys(f"a:{FIRST}\nb:{SECOND}", f"a:{THIRD}\nc:{SECOND}") == f"a:{THIRD}\n"
+
+
+GUESTS = {"name": "guests", "networks": ["192.0.2.0/26"]}
+TRUSTED = {"name": "trusted", "networks": ["192.0.2.0/24", "2001:db8::/32"], "publish": ["/**"]}
+OTHERS = ("192.0.2.64/26", "192.0.2.128/25", "2001:db8::/32")
+
+
+@pytest.mark.parametrize(
+    ("before", "stated", "networks"),
+    [
+        ([GUESTS, TRUSTED], [GUESTS | {"name": "visitors"}, TRUSTED], OTHERS),
+        ([GUESTS, TRUSTED], [GUESTS | {"networks": ["192.0.2.0/27"]}, TRUSTED], OTHERS),
+        ([TRUSTED], [GUESTS, TRUSTED], OTHERS),
+        ([TRUSTED, GUESTS], [GUESTS, TRUSTED], OTHERS),
+        ([GUESTS, TRUSTED], [GUESTS, TRUSTED], tuple(TRUSTED["networks"])),
+    ],
+)
+def test_held_change_gives_no_address_the_rights_of_a_later_rule(before, stated, networks):
+    rules = narrowed_service(read(spec(*before)).resource, spec(*stated)).spec.authentication.devices
+    assert {rule.name: rule.networks for rule in rules}["trusted"] == networks

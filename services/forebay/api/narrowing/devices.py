@@ -1,10 +1,19 @@
 """Narrows the rules for the devices of a ConduitNode."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from ipaddress import IPv4Network, IPv6Network, ip_network
 from typing import Any
 
 from forebay.api.narrowing.stated import stated_field
-from forebay.api.v1alpha1.conduitnode import MAX_DEVICE_PATTERNS, Authentication, ConduitNode, DeviceRule
+from forebay.api.v1alpha1.conduitnode import (
+    MAX_DEVICE_NETWORKS,
+    MAX_DEVICE_PATTERNS,
+    Authentication,
+    ConduitNode,
+    DeviceRule,
+)
+
+Network = IPv4Network | IPv6Network
 
 
 def with_stated_devices(node: ConduitNode, spec: Any) -> ConduitNode:
@@ -22,6 +31,7 @@ def with_stated_devices(node: ConduitNode, spec: Any) -> ConduitNode:
 
 def _common_rules(previous: Sequence[DeviceRule], stated: Sequence[DeviceRule]) -> Iterator[DeviceRule]:
     by_name = {each.name: each for each in stated}
+    kept: list[Network] = []
     for old in previous:
         new = by_name.get(old.name)
         if new is None or new.keys_from != old.keys_from:
@@ -31,9 +41,40 @@ def _common_rules(previous: Sequence[DeviceRule], stated: Sequence[DeviceRule]) 
             "subscribe": _common_patterns(old.subscribe, new.subscribe),
         }
         if old.networks:
-            changes["networks"] = tuple(each for each in old.networks if each in (new.networks or ()))
+            # The first rule with an address applies, so an address that has lost its rule must not get a later one.
+            earlier = {*_networks_before(previous, old), *_networks_before(stated, new)}.difference(kept)
+            common = [each for each in old.networks if each in (new.networks or ())]
+            changes["networks"] = _without(common, earlier)
+            kept += map(_network, changes["networks"])
         if old.keys_from or changes["networks"]:
             yield old.model_copy(update=changes)
+
+
+def _network(text: str) -> Network:
+    return ip_network(text, strict=False)
+
+
+def _networks_before(rules: Sequence[DeviceRule], rule: DeviceRule) -> list[Network]:
+    return [_network(text) for each in rules[: rules.index(rule)] for text in each.networks or ()]
+
+
+def _without(networks: Sequence[str], excluded: Collection[Network]) -> tuple[str, ...]:
+    """Return the parts of some networks that lie outside of others, as far as a rule can list them."""
+    found: list[str] = []
+    for text in networks:
+        whole = _network(text)
+        parts = list(_parts_outside(whole, excluded))
+        found += [text] if parts == [whole] else map(str, parts)
+    return tuple(found[:MAX_DEVICE_NETWORKS])
+
+
+def _parts_outside(network: Network, excluded: Collection[Network]) -> Iterator[Network]:
+    overlapping = [each for each in excluded if each.version == network.version and each.overlaps(network)]
+    if not overlapping:
+        yield network
+    elif all(each.prefixlen > network.prefixlen for each in overlapping):
+        for half in network.subnets():
+            yield from _parts_outside(half, overlapping)
 
 
 def _common_patterns(previous: Sequence[str], stated: Sequence[str]) -> tuple[str, ...]:

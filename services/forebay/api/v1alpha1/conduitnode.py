@@ -42,6 +42,7 @@ MAX_CONDUITS = 32
 MAX_KEYS = 8
 MAX_DEVICE_RULES = 64
 MAX_DEVICE_PATTERNS = 16
+MAX_DEVICE_NETWORKS = 32
 DEVICE_NAME = "[A-Za-z0-9_-]{1,16}"
 """A device's name is also its peer ID, which has at most 16 bytes."""
 PLACEHOLDER = "{device}"
@@ -148,7 +149,7 @@ class DeviceRule(Model):
     """Name of the rule. With `networks`, it is also the name of its devices."""
     keys_from: DeviceKeySource | None = None
     """Source of the devices' names and keys. A device must use its name as its peer ID."""
-    networks: Annotated[Items[SourceRange], Field(min_length=1, max_length=32)] | None = None
+    networks: Annotated[Items[SourceRange], Field(min_length=1, max_length=MAX_DEVICE_NETWORKS)] | None = None
     """Source networks from which peers without a key, such as zhe clients, may connect.
 
     They are not authenticated, because an address can be forged. The first rule that contains an address applies.
