@@ -144,3 +144,9 @@ OTHERS = ("192.0.2.64/26", "192.0.2.128/25", "2001:db8::/32")
 def test_held_change_gives_no_address_the_rights_of_a_later_rule(before, stated, networks):
     rules = narrowed_service(read(spec(*before)).resource, spec(*stated)).spec.authentication.devices
     assert {rule.name: rule.networks for rule in rules}["trusted"] == networks
+
+
+def test_rule_is_removed_beside_an_invalid_one():
+    node = read(spec(OVENS | {"publish": ["/a"]}, LEGACY)).resource
+    [rule] = narrowed_service(node, spec(OVENS | {"publish": ["/a/"]}, "text")).spec.authentication.devices
+    assert (rule.name, rule.publish) == ("ovens", ("/a",))

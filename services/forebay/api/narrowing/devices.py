@@ -8,6 +8,7 @@ from forebay.api.narrowing.stated import stated_field
 from forebay.api.v1alpha1.conduitnode import (
     MAX_DEVICE_NETWORKS,
     MAX_DEVICE_PATTERNS,
+    MAX_DEVICE_RULES,
     Authentication,
     ConduitNode,
     DeviceRule,
@@ -21,12 +22,27 @@ def with_stated_devices(node: ConduitNode, spec: Any) -> ConduitNode:
     previous = node.spec.authentication
     if previous is None or not previous.devices or not isinstance(spec, Mapping):
         return node
-    stated = stated_field(Authentication, spec.get("authentication"), "devices", previous.devices)
-    common = tuple(_common_rules(previous.devices, stated or ()))
+    stated = _stated_rules(spec.get("authentication"), previous.devices)
+    common = tuple(_common_rules(previous.devices, stated))
     if common == previous.devices:
         return node
     authentication = previous.model_copy(update={"devices": common or None})
     return node.model_copy(update={"spec": node.spec.model_copy(update={"authentication": authentication})})
+
+
+def _stated_rules(authentication: Any, previous: Sequence[DeviceRule]) -> Sequence[DeviceRule]:
+    """Return the stated rules. An invalid one stays as it was, and does not hold up changes to the others."""
+    stated = authentication.get("devices") if isinstance(authentication, Mapping) else None
+    if not isinstance(stated, list):
+        return stated_field(Authentication, authentication, "devices", previous) or ()
+    rules = []
+    for each in stated[:MAX_DEVICE_RULES]:
+        try:
+            rules.append(DeviceRule.model_validate(each))
+        except ValueError:
+            name = each.get("name") if isinstance(each, Mapping) else None
+            rules += [old for old in previous if old.name == name]
+    return rules
 
 
 def _common_rules(previous: Sequence[DeviceRule], stated: Sequence[DeviceRule]) -> Iterator[DeviceRule]:
