@@ -15,6 +15,7 @@ MAX_KEYS_PER_DEVICE = 2
 """The old and the new one, during a rotation."""
 MAX_DEVICES = 16_384
 """Lines that are read from one file."""
+_BYTE_ORDER_MARK = "\ufeff"
 _NAME = re.compile(DEVICE_NAME)
 _KEY = re.compile("[!-~]{16,64}")
 
@@ -41,7 +42,7 @@ def parse_key_file(text: str) -> tuple[list[KeyLine], list[tuple[int, str]]]:
     lines: list[KeyLine] = []
     problems: list[tuple[int, str]] = []
     for number, line in enumerate(text.split("\n"), 1):
-        name, separator, key = line.strip().partition(":")
+        name, separator, key = line.removeprefix(_BYTE_ORDER_MARK).strip().partition(":")
         if name.startswith("#") or not (name or separator):
             continue
         if not separator:

@@ -150,3 +150,7 @@ def test_rule_is_removed_beside_an_invalid_one():
     node = read(spec(OVENS | {"publish": ["/a"]}, LEGACY)).resource
     [rule] = narrowed_service(node, spec(OVENS | {"publish": ["/a/"]}, "text")).spec.authentication.devices
     assert (rule.name, rule.publish) == ("ovens", ("/a",))
+
+
+def test_byte_order_mark_is_skipped_also_in_joined_files():
+    assert parse_key_file(f"\ufeffa:{FIRST}\r\n\ufeffb:{SECOND}\r\n") == ([(1, "a", FIRST), (2, "b", SECOND)], [])
