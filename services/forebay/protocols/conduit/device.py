@@ -57,7 +57,8 @@ class Device:
     publish: Right = field(default_factory=Right)
     subscribe: Right = field(default_factory=Right)
     key: bytes = field(default=b"", repr=False)
-    networks: tuple[IPv4Network | IPv6Network, ...] = ()
+    networks: tuple[IPv4Network | IPv6Network, ...] = field(default=(), compare=False)
+    """They can change without ending the sessions at the addresses that remain."""
     key_id: int = field(default=0, compare=False)
     """The number that the device last gave its key. The node uses it in turn."""
 

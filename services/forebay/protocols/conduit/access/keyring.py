@@ -66,6 +66,7 @@ class Keyring:
             account = before.get(identity) or Account(device, self._authenticator.new_verifier(MAX_STREAMS))
             if account.device != device:
                 account.device = device
+            account.device.networks = device.networks
             self._accounts[identity] = account
             if device.key:
                 self._by_peer_id.setdefault(device.peer_id, []).append(account)

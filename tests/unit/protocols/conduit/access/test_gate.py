@@ -1,5 +1,8 @@
 """Who gets a session, and that nobody can use that of another."""
 
+from dataclasses import replace
+from ipaddress import ip_network
+
 import pytest
 
 from forebay.protocols.conduit.access.gate import MAX_HANDSHAKES
@@ -217,3 +220,14 @@ def test_device_is_found_with_one_hash_among_many(monkeypatch):
 def test_node_without_keys_or_with_multicast_admits_no_devices(options):
     with pytest.raises(SettingError, match="with keys and without multicast"):
         SimNet().start("hub", **options).node.admit([OVEN])
+
+
+def test_changed_networks_end_only_the_sessions_outside_of_them():
+    plant = Plant(replace(LEGACY, networks=(ip_network("192.0.2.1"), ip_network("192.0.2.2"))))
+    for number in (1, 2, 3):
+        plant.start(f"192.0.2.{number}", b"zhe-%d" % number, b"")
+    plant.settle()
+    kept = plant.session(b"zhe-1")
+    plant.admit(replace(LEGACY, networks=(ip_network("192.0.2.1"), ip_network("192.0.2.3"))))
+    plant.net.run(4)
+    assert (kept.connected, plant.hub.sim.peers) == (True, {b"zhe-1", b"zhe-3"})
