@@ -105,9 +105,14 @@ class Gate:
         if account is None or source in account.addresses:
             return
         account.addresses.append(source)
-        if len(account.addresses) > MAX_HANDSHAKES:
+        while len(account.addresses) > MAX_HANDSHAKES:
             peer = self._peers.by_address(account.addresses.popleft())
-            if peer and peer.device is device and peer.state is PeerState.OPENING:
+            if peer is None or peer.device is not device:
+                continue
+            if peer is self._peers.by_id(device.peer_id) and peer.state is PeerState.ESTABLISHED:
+                # The device can turn its session into a handshake again.
+                account.addresses.append(peer.address)
+            else:
                 self._end(peer, "the device has moved on to other addresses", None)
 
     def _end(self, peer: Peer, reason: str, close_reason: CloseReason | None) -> None:

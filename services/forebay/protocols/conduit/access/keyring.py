@@ -44,7 +44,7 @@ class Account:
         self.sender = b""
         """The constant part of its latest stream ID."""
         self.addresses: deque[Hashable] = deque()
-        """Its latest addresses without a session."""
+        """Its latest addresses, including that of its session."""
 
 
 class Keyring:

@@ -231,3 +231,15 @@ def test_changed_networks_end_only_the_sessions_outside_of_them():
     plant.admit(replace(LEGACY, networks=(ip_network("192.0.2.1"), ip_network("192.0.2.3"))))
     plant.net.run(4)
     assert (kept.connected, plant.hub.sim.peers) == (True, {b"zhe-1", b"zhe-3"})
+
+
+def test_device_that_reopens_its_sessions_does_not_fill_the_table_of_peers(plant):
+    oven = plant.join("oven", peers=())
+    for number in range(3 * MAX_HANDSHAKES):
+        session = (number + 1) << 40
+        plant.forge(oven, Open(VERSION, b"oven", 50, (), with_session((), session)), f"session-{number}")
+        for other in range(MAX_HANDSHAKES):
+            plant.forge(oven, Scout(Role.PEER, ((PEER_ID, b"oven"),)), f"other-{other}")
+        assert plant.session(b"oven").connected
+        plant.forge(oven, Accept(b"hub", b"oven", 50, with_session((), session + 1)), f"session-{number}")
+    assert len(plant.hub.node.sessions.peers) <= MAX_HANDSHAKES
