@@ -179,7 +179,8 @@ class HistoryManager:
             if subscription.peer.suspended:
                 continue
             if replay.definitions is None:
-                uris = self.retained.matching(self._uri(subscription))
+                device, uris = subscription.peer.device, self.retained.matching(self._uri(subscription))
+                uris = [uri for uri in uris if device is None or device.subscribe.covers(uri)]
                 replay.definitions = [self._own.define(None, self._own.spec(uri), now) for uri in uris]
             if replay.barrier is None:
                 replay.barrier = self._mark(subscription, replay.definitions, now)

@@ -350,3 +350,14 @@ def test_zhe_client_uses_only_the_ids_within_the_rights_of_its_network():
     assert plant.hub.received == {"/plant/legacy/temp": [b"180"]}
     assert not plant.hub.sim.peers
     assert b"kiln" not in plant.sent_to("192.0.2.7")
+
+
+def test_wide_history_of_a_device_defines_no_resource_outside_its_right():
+    plant, oven = connected([], ["/plant/oven/**"])
+    gateway = plant.start("gateway", b"gateway", SHARED)
+    for uri in (URI, "/plant/oven/recipe"):
+        plant.hub.register.histories.retained.keep(uri, [PAYLOAD], 1)
+    oven.subscribe("/**", history=1)
+    plant.settle()
+    assert oven.received == {"/plant/oven/recipe": [PAYLOAD]}
+    assert URI not in {each.uri for each in gateway.sim.listener.declarations}
