@@ -241,7 +241,8 @@ class SessionManager:
         """Return whether the node at one of `static_peers` is this node, or is connected at any of its addresses."""
         peer_id = self.static_peers.get(address, b"")
         peer = self.peers.by_id(peer_id) if peer_id else None
-        return peer_id == self.settings.peer_id or (peer is not None and peer.connected)
+        # A device without a key can use the ID of a node that is absent.
+        return peer_id == self.settings.peer_id or (peer is not None and peer.connected and peer.device is None)
 
     def _identify(self, address: Hashable, peer_id: bytes) -> None:
         if address in self.static_peers:

@@ -243,3 +243,16 @@ def test_device_that_reopens_its_sessions_does_not_fill_the_table_of_peers(plant
         assert plant.session(b"oven").connected
         plant.forge(oven, Accept(b"hub", b"oven", 50, with_session((), session + 1)), f"session-{number}")
     assert len(plant.hub.node.sessions.peers) <= MAX_HANDSHAKES
+
+
+def test_peer_without_a_key_does_not_pass_for_an_absent_configured_peer(plant):
+    plant.start("gateway", b"gateway", SHARED, peers=())
+    plant.hub.node.seek(["gateway"])
+    plant.net.run(4)
+    assert plant.hub.node.sessions.reaches("gateway")
+    plant.net.kill("gateway")
+    plant.net.run(120)
+    plant.start("192.0.2.1", b"gateway", b"")
+    plant.settle()
+    assert plant.session(b"gateway").connected
+    assert not plant.hub.node.sessions.reaches("gateway")
