@@ -392,6 +392,10 @@ class DeclarationRegistry:
 
     def _forbidden(self, remote: PeerDeclarations, rid: int) -> None:
         kind = DeclarationKind.PUBLISHER if rid in self.own.published else DeclarationKind.SUBSCRIBER
+        # With a subscription to the same ID, the refusal may be for that alone.
+        if kind is DeclarationKind.PUBLISHER and rid not in self.own.subscribed:
+            remote.forbidden.add(self.own.uri(rid))
+            self.routing.changed()
         reason = describe_forbidden(remote.peer)
         self.actions.emit(DeclarationEvent(DeclarationChange.REFUSED, kind, b"", rid, self.own.uri(rid), reason))
 
