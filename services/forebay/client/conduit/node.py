@@ -17,7 +17,7 @@ from forebay.client.conduit.declaration import Declaration
 from forebay.client.conduit.errors import NodeClosedError, ResourceRefusedError
 from forebay.client.conduit.gatherer import Gatherer
 from forebay.client.conduit.listener import NodeListener
-from forebay.client.conduit.publisher import Publisher
+from forebay.client.conduit.publisher import REMOVED, Publisher
 from forebay.client.conduit.subscription import Subscription
 from forebay.protocols.conduit.authenticator import Authentication, max_senders
 from forebay.protocols.conduit.conduits.publisher import Congestion
@@ -423,6 +423,8 @@ class Node:
             deadline=deadline,
             history=history,
         )
+        if number in self._publishers:  # The core has removed it, because its resource was refused.
+            self._drop_publisher(number)
         publisher = Publisher(number, self, congestion, self.settings.spill_bytes, deadline)
         self._publishers[number] = publisher
         self.advance()
@@ -553,9 +555,15 @@ class Node:
         if number in self._publishers:
             self._report_spilled(self._publishers[number], "the publisher closed")
         self._runtime.participant.forget_publisher(number, time.monotonic())
-        self._unmatched_before += self._publishers.pop(number).unmatched
+        self._drop_publisher(number)
         self._listener.changes.wake()
         self.advance()
+
+    def _drop_publisher(self, number: int) -> None:
+        """Take its number from a removed publisher, which would otherwise write as the next one that gets it."""
+        publisher = self._publishers.pop(number)
+        publisher.number = REMOVED
+        self._unmatched_before += publisher.unmatched
 
     def _report_spilled(self, publisher: Publisher, cause: str) -> None:
         if publisher.aside:

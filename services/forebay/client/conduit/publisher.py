@@ -30,6 +30,8 @@ BYTES_PER_YIELD = 256 << 10
 """The same limit for the size of writes that never give up, because they do not wait while the path can take them."""
 UNSPILL_BATCH = 256
 """Spilled samples moved to the window at a time."""
+REMOVED = -2
+"""The number of a removed publisher. -1 means none to the gatherer."""
 
 log = LibraryLogger(__name__)
 

@@ -118,7 +118,9 @@ class PublisherManager:
         """See `Node.publisher`."""
         publisher = self._publishers.get(number)
         if publisher is None:
-            raise UnknownPublisherError(f"publisher {number} is not declared")
+            raise UnknownPublisherError(
+                f"publisher {number} is not declared: it was closed, or its resource was refused"
+            )
         return publisher
 
     def receipt(self, number: int, position: int | None) -> Receipt:

@@ -12,6 +12,7 @@ from forebay.cli.conduit.views import show_peers
 from forebay.cli.errors import InputError
 from forebay.cli.options import Output
 from forebay.console.kinds.conduit import sessions
+from forebay.protocols.conduit.errors import UnknownPublisherError
 from integration.conduit.service.test_commands import PUB, SUB
 from support.common.eventually import eventually
 from support.common.ports import free_port
@@ -128,3 +129,20 @@ async def test_command_of_a_device_fails_on_a_forbidden_uri(plant, tmp_path, com
         running = subscribe_embedded(SUB, settings, Output.TABLE)
     with pytest.raises(InputError, match=r"/a was refused: peer \w+ answered FORBIDDEN"):
         await asyncio.wait_for(running, 60)
+
+
+@pytest.mark.parametrize("end", ["refused", "closed"])
+async def test_removed_publisher_does_not_deliver_as_the_next_one(plant, join, end):
+    async with plant.client() as client, client.attach("test") as attachment:
+        await attachment.subscribe("/plant/**")
+        oven = await join("oven")
+        removed = oven.publisher("/plant/kiln/temp" if end == "refused" else "/plant/oven/flow")
+        if end == "closed":
+            removed.close()
+        else:
+            with pytest.raises(UnknownPublisherError):
+                await removed.deliver([b"900"])
+        allowed = oven.publisher("/plant/oven/temp")
+        with pytest.raises(UnknownPublisherError, match="its resource was refused"):
+            await removed.deliver([b"900"])
+        await allowed.deliver([b"180"])
