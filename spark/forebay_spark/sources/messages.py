@@ -13,6 +13,7 @@ import pyarrow as pa  # type: ignore[import-untyped]
 from pyspark.sql.datasource import DataSource, DataSourceReader, InputPartition
 from pyspark.sql.types import StructType
 
+import forebay_spark.sources.full_package  # noqa: F401 - explains a missing package
 from forebay_spark.errors import OptionError
 from forebay_spark.runtime.locations import parse_local_path
 from forebay_spark.sources.data_directory import DataDirectory, DriverView

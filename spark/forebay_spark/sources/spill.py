@@ -24,6 +24,7 @@ from pyspark.sql.datasource import (
 )
 from pyspark.sql.types import StructType
 
+import forebay_spark.sources.full_package  # noqa: F401 - explains a missing package
 from forebay.spill import Kind
 from forebay.spill.compaction import Input, Output, Plan, Reason
 from forebay_spark.compaction.columns import COLUMNS, EntryColumns, SegmentOrigin, schema_ddl

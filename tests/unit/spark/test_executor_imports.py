@@ -5,6 +5,7 @@ Workers run the tasks. They also plan the connector's queries, on the driver's m
 
 import ast
 import re
+import subprocess
 import sys
 import tomllib
 from functools import cache
@@ -98,3 +99,11 @@ def test_executors_need_the_same_versions_as_the_driver():
     driver = requirements(".")
     shared = {name: each for name, each in requirements("spark").items() if name in driver}
     assert shared.items() <= driver.items()
+
+
+@pytest.mark.parametrize(("module", "is_refused"), [("outcomes", False), ("messages", True), ("spill", True)])
+def test_light_packages_refuse_only_the_sources_that_need_the_services(module, is_refused):
+    absent = "dict.fromkeys(['forebay.feed_log', 'forebay.msgstore', 'forebay.spill'])"
+    program = f"import sys; sys.modules.update({absent}); import forebay_spark.sources.{module}"
+    result = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=False)
+    assert (bool(result.returncode), "install the package forebay" in result.stderr) == (is_refused, is_refused)
