@@ -9,7 +9,7 @@ from forebay.outfeed.peering import dead_letters
 from forebay.outfeed.peering.loss_reporter import LossReporter
 from forebay.outfeed.peering.poison import DeadLetterPolicy
 from forebay.outfeed.sending.feed import Outcome
-from forebay.spill import Kind
+from forebay.spill import Entry, Kind
 from support.outfeed.peerfeed_harness import PeerfeedHarness
 
 ONE = {"withdrawn": 1}
@@ -123,3 +123,24 @@ async def test_body_is_withheld_from_a_peer_that_has_already_asked_for_it(peer, 
     assert loaded == [None, b"b"]
     peer.settle(Outcome.MISSING, seqs[:1])
     assert (peer.feed.counters.dropped, peer.feed.counters.in_flight) == (ONE, 1)
+
+
+async def test_damaged_dead_letter_does_not_stop_the_backlog_after_a_withdrawal(peer):
+    seqs = await in_flight(peer)
+    peer.feed.suspect(list(peer.in_flight.values()))
+    peer.settle(Outcome.FAILED)
+    await peer.run_until_idle()
+    peer.spool.streams.dead.append(damaged := Entry(b"99999999999999-0", b"short"))
+    peer.down()
+    queued = await peer.offer(20)
+    await peer.run_until_idle()
+    peer.withdraw(seqs[:1])
+    await peer.run_until_idle()
+    peer.supervisor.on_redis_available()
+    await peer.run_until_idle()
+    assert peer.backlog.error is None
+    peer.spool.streams.dead.remove(damaged)
+    assert peer.spilled(Kind.DEAD) == seqs[1:]
+    counters = peer.feed.counters
+    assert (counters.dropped, counters.dead_kept, counters.queued) == (ONE, 2, 20)
+    assert sorted(await peer.send_all()) == queued
