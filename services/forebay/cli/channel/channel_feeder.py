@@ -216,7 +216,7 @@ class ChannelFeeder:
                     self.accepted += 1
             if not self._sent:
                 self._settled.set()
-            if self._journal and self._journaled and self._journal.needs_compaction:
+            if self._journaled and self._journaled.needs_compaction(is_settled=not self._sent):
                 self._journaled.compact(self._unconfirmed())
 
     async def _until_settled(self) -> None:

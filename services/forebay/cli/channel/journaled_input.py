@@ -67,6 +67,11 @@ class JournaledInput:
         """See `LineSource`."""
         self._source.stop()
 
+    def needs_compaction(self, *, is_settled: bool) -> bool:
+        """Return whether to call `compact`. `is_settled` says that no line awaits a verdict."""
+        # A full disk has no room for a copy, and may be full of confirmed lines. Emptying the journal needs no room.
+        return self._journal.needs_compaction or (self._is_failing and is_settled and not self._journal.unread)
+
     def compact(self, unconfirmed: Sequence[str]) -> bool:
         """Keep only these of the lines that have been taken, and return whether that has succeeded."""
         try:

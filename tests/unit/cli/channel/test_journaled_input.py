@@ -114,6 +114,24 @@ async def test_channel_stays_until_a_full_disk_takes_its_lines_unless_it_is_inte
     assert journal.path.read_text().splitlines() == ([] if interrupted else article_lines(3))
 
 
+async def test_journal_that_has_filled_the_disk_is_emptied_when_its_articles_are_confirmed(journal, stdin):
+    client = FakeOutfeedClient()
+    task = await running(ChannelFeeder(client, FakeSpool(), stdin, journal))
+    stdin.write(*article_lines(3))
+    await settle()
+    journal.is_full = True
+    stdin.write(*article_lines(1, 3))
+    await settle()
+    client.send_verdict(2)
+    await settle()
+    assert article_lines(1, 2)[0] in journal.path.read_text()
+    client.send_verdict(2)
+    await settle()
+    assert not journal.path.read_text()
+    stdin.end()
+    await task
+
+
 @pytest.mark.parametrize("at", [10, 42, len(LINE)])
 async def test_line_that_innd_cut_is_joined_with_its_rest_in_the_batch_file(journal, stdin, tmp_path, at):
     batch = tmp_path / "forebay!"
