@@ -16,6 +16,8 @@ RETRY_SECONDS = 1.0
 BATCH_RETRY_SECONDS = 30.0
 MAX_INSTRUCTIONS = 10_000
 """Commands that may wait in memory. Beyond them, the input is not read."""
+MAX_LINES_AFTER_STOP = 10_000
+"""A channel that is told to stop leaves a longer journal to the next one, because it could take hours."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -34,6 +36,7 @@ class JournaledInput:
         self._has_bypassed = False
         """Whether unconfirmed lines may have been taken that the journal lacks."""
         self._is_failing = False
+        self._is_stopped = False
         self._added = asyncio.Event()
         self._taken = asyncio.Event()
         self._tasks = [asyncio.ensure_future(self._move_batches()), asyncio.ensure_future(self._follow())]
@@ -42,6 +45,8 @@ class JournaledInput:
 
     async def take(self) -> list[str]:
         """See `LineSource`. Raises `OSError`."""
+        if self._is_stopped and self._journal.unread > MAX_LINES_AFTER_STOP:
+            return []
         while not (lines := self._next()):
             if self._following.done():
                 self._following.result()
@@ -65,6 +70,7 @@ class JournaledInput:
 
     def stop(self) -> None:
         """See `LineSource`."""
+        self._is_stopped = True
         self._source.stop()
 
     def needs_compaction(self, *, is_settled: bool) -> bool:

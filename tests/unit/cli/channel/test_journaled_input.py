@@ -114,6 +114,16 @@ async def test_channel_stays_until_a_full_disk_takes_its_lines_unless_it_is_inte
     assert journal.path.read_text().splitlines() == ([] if interrupted else article_lines(3))
 
 
+@pytest.mark.parametrize(("count", "offered"), [(3, 3), (4, 0)])
+async def test_interrupted_channel_leaves_a_long_journal_to_the_next(journal, stdin, monkeypatch, count, offered):
+    monkeypatch.setattr(journaled_input, "MAX_LINES_AFTER_STOP", 3)
+    journal.add(article_lines(count))
+    lines = JournaledInput(stdin, journal)
+    lines.stop()
+    assert await take_all(lines) == article_lines(offered)
+    assert journal.path.read_text().splitlines() == article_lines(count - offered)
+
+
 async def test_journal_that_has_filled_the_disk_is_emptied_when_its_articles_are_confirmed(journal, stdin):
     client = FakeOutfeedClient()
     task = await running(ChannelFeeder(client, FakeSpool(), stdin, journal))
