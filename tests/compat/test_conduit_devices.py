@@ -70,6 +70,26 @@ async def main():
 asyncio.run(main())
 """
 
+WRITER = """
+import asyncio, sys
+from forebay.client.conduit import ConduitNodeSettings, Node
+
+async def main():
+    settings = ConduitNodeSettings(
+        listen="udp/127.0.0.1:0", peers=(sys.argv[2],), lease=60.0, peer_id=b"oven", keys={1: sys.argv[3].encode()},
+        discovery_timeout=600,
+    )
+    async with Node(settings) as node:
+        own, other = node.publisher("/plant/oven/temp"), node.publisher("/plant/kiln/temp")
+        await other.write([b"forged"])
+        await own.deliver([b"180"])
+        await node.drained()
+        print(own.unmatched, other.unmatched, flush=True)
+        await node.until(lambda: not node.peers)
+
+asyncio.run(main())
+"""
+
 POD = """
 import json, sys
 from forebay.api.manifests import read_objects
@@ -138,6 +158,24 @@ async def test_released_node_has_exactly_the_rights_of_its_device_until_it_is_re
         }
         await with_devices(plant).applied()
         assert await device.wait() == 0
+
+
+async def test_refused_sample_of_a_released_node_is_not_taken_by_a_wide_pull_subscriber(run_released, tmp_path):
+    plant = with_devices(ConduitServer(tmp_path, "plant"), "oven")
+    async with AsyncExitStack() as stack:
+        stack.push_async_callback(plant.close)
+        await plant.start()
+        client = await stack.enter_async_context(plant.client())
+        attachment = await stack.enter_async_context(client.attach("test"))
+        readings = await attachment.subscribe("/plant/**", mode=pb.SUBSCRIPTION_MODE_PULL)
+
+        device = await run_released(WRITER, plant.locator, key_of("oven"))
+        stack.push_async_callback(device.wait)
+        stack.callback(lambda: device.returncode is None and device.kill())
+        assert await device.stdout.readline() == b"0 1\n"
+        await readings.pull()
+        delivery = await anext(readings)
+        assert (delivery.uri, list(delivery.samples), delivery.peer_id) == ("/plant/oven/temp", [b"180"], b"oven")
 
 
 async def test_released_pod_keeps_its_shared_keys_and_ignores_the_devices(run_released, tmp_path):

@@ -376,7 +376,7 @@ class Node:
             self.wake()
             return
         if peer.device:
-            messages = self.declarations.outbound(peer, peer.device, messages)
+            messages = self.declarations.outbound(peer, peer.device, messages, now)
         fitting = writer.fitting(MESSAGE_ENCODER, messages)
         self.oversized += len(messages) - len(fitting)
         writer.write(MESSAGE_ENCODER, fitting, now, large=writer.check(MESSAGE_ENCODER, fitting))

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from forebay.protocols.conduit.declarations.declaration_receiver import DeclarationReceiver, TransactionReceiver
 from forebay.protocols.conduit.declarations.declaration_sender import DeclarationSender
 from forebay.protocols.conduit.declarations.deferred_actions import DeclarationHost, DeferredActions
+from forebay.protocols.conduit.declarations.device_buffers import DeviceBuffers
 from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationEvent, DeclarationKind
 from forebay.protocols.conduit.declarations.history_manager import HistoryManager
 from forebay.protocols.conduit.declarations.implicit_resources import ImplicitResources
@@ -82,6 +83,7 @@ class DeclarationRegistry:
         self.queries = QueryManager(settings.max_queries, self.actions, self.remotes)
         self._inbound = InboundFilter(self.routing.names, self.own, self.actions)
         self._outbound = OutboundFilter(self.routing.names, self.own)
+        self._device_buffers = DeviceBuffers(settings, self.own, self.routing.lock, host)
         self._receiver = DeclarationReceiver(
             settings,
             self.routing,
@@ -152,6 +154,7 @@ class DeclarationRegistry:
             self.sender.remove_peer(remote)
             self.definer.remove_peer(peer)
             self.queries.remove_peer(peer)
+            self._device_buffers.remove_peer(peer)
 
     def publish(self, settings: PublisherSettings, now: float) -> None:
         """Register a local publisher."""
@@ -249,6 +252,7 @@ class DeclarationRegistry:
             self.histories.housekeep(now)
             self._retiring.housekeep()
         self.histories.deliver_local()
+        self._device_buffers.housekeep(now)
         self.actions.run(now)
 
     def due(self, now: float) -> float:
@@ -262,6 +266,7 @@ class DeclarationRegistry:
                 self.sender.due(now),
                 self.histories.due(now),
                 self._retiring.due(now),
+                self._device_buffers.due(),
             )
 
     def recipients(self, peer: Peer, sample: Data | WriteData) -> Recipients:
@@ -270,7 +275,12 @@ class DeclarationRegistry:
         if isinstance(sample, Data) and sample.prid == 0:
             self.routing.open(remote, sample.rid)
         found = self.routing.recipients(remote, sample)
-        if peer.device and self.routing.names.resources.uri(found.rid) not in ("", found.uri):
+        if peer.device is None:
+            return found
+        is_live = not isinstance(sample, Data) or sample.prid is None
+        if is_live and (buffers := self._device_buffers.subscriptions(peer, peer.device, found.uri)):
+            found = found._replace(subscriptions=(*found.subscriptions, *buffers))
+        if self.routing.names.resources.uri(found.rid) not in ("", found.uri):
             # A subscriber that goes by the ID would take the sample for one of another resource.
             return found._replace(rid=0)
         return found
@@ -279,10 +289,12 @@ class DeclarationRegistry:
         """Return whether a peer may publish a sample that has this URI. A refusal is reported."""
         return peer.device is None or self._inbound.allows_sample(peer, peer.device, sample, uri)
 
-    def outbound(self, peer: Peer, device: Device, messages: Sequence[Unnumbered]) -> list[Unnumbered]:
-        """Return the messages that a device may be sent."""
+    def outbound(self, peer: Peer, device: Device, messages: Sequence[Unnumbered], now: float) -> list[Unnumbered]:
+        """Return the messages that a device may be sent, in the form that it must get."""
         remote = self._remote_state(peer)
-        return [each for each in messages if self._outbound.allows(remote, device, each)]
+        allowed = (each for each in messages if self._outbound.allows(remote, device, each))
+        translated = (self._device_buffers.translate(peer, device, each, now) for each in allowed)
+        return [each for each in translated if each is not None]
 
     def route(self, settings: PublisherSettings) -> int | None:
         """Return the conduit for a publisher's samples, or None if no peer has a push subscription to them."""
@@ -392,10 +404,6 @@ class DeclarationRegistry:
 
     def _forbidden(self, remote: PeerDeclarations, rid: int) -> None:
         kind = DeclarationKind.PUBLISHER if rid in self.own.published else DeclarationKind.SUBSCRIBER
-        # With a subscription to the same ID, the refusal may be for that alone.
-        if kind is DeclarationKind.PUBLISHER and rid not in self.own.subscribed:
-            remote.forbidden.add(self.own.uri(rid))
-            self.routing.changed()
         reason = describe_forbidden(remote.peer)
         self.actions.emit(DeclarationEvent(DeclarationChange.REFUSED, kind, b"", rid, self.own.uri(rid), reason))
 

@@ -116,7 +116,6 @@ class PeerDeclarations:
         "cursor",
         "declared_rids",
         "defined",
-        "forbidden",
         "gives_history",
         "globals",
         "ids",
@@ -139,7 +138,7 @@ class PeerDeclarations:
         "withheld",
     )
 
-    def __init__(self, peer: Peer, *, gives_history: bool) -> None:  # noqa: PLR0915 (one per field)
+    def __init__(self, peer: Peer, *, gives_history: bool) -> None:
         self.peer = peer
         self.gives_history = gives_history
         """Whether the peer supports history. Local subscriptions that request it get no live samples before it."""
@@ -180,8 +179,6 @@ class PeerDeclarations:
         """The unanswered offers of resources, by ID. The peer cannot resolve them yet."""
         self.refused: set[int] = set()
         """IDs of the offered resources that the peer has refused."""
-        self.forbidden: set[str] = set()
-        """URIs that the peer does not let this device publish."""
         self.declared_rids: set[int] = set()
         """IDs of all local resources that were sent to a peer that does not get every declaration."""
         self.subscribed: set[int] = set()

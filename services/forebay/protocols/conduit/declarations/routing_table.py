@@ -299,8 +299,7 @@ class RoutingTable:
             found = [each for each in found if each.peer.index == holder]
             subscribed = [each for each in subscribed if each.peer.index == holder]
         peers = dict.fromkeys(each.peer.index for each in found if each.pushed)
-        # A sample in a buffer counts as taken, so it must not be one that the peer will refuse.
-        buffered = tuple(each for each in found if each.keeps and uri not in self.remotes[each.peer.index].forbidden)
+        buffered = tuple(each for each in found if each.keeps)
         unaware = (self.remotes[each.peer.index] for each in subscribed if each.peer.index not in peers)
         catching_up = joining or any(each.catching_up for each in found) or any(_learns(each, rid) for each in unaware)
         durability = self.names.resources.durability(uri) if uri else Durability.VOLATILE

@@ -361,15 +361,3 @@ def test_wide_history_of_a_device_defines_no_resource_outside_its_right():
     plant.settle()
     assert oven.received == {"/plant/oven/recipe": [PAYLOAD]}
     assert URI not in {each.uri for each in gateway.sim.listener.declarations}
-
-
-@pytest.mark.parametrize("mode", [SubscriptionMode.PULL, SubscriptionMode.PUSH_AND_PULL])
-def test_sample_of_a_refused_publisher_is_not_taken_by_a_pull_buffer(mode):
-    plant, oven = connected(["/plant/oven/**"], ["/**"])
-    plant.hub.subscribe("/plant/**", mode=mode)
-    publishers = [oven.publish(URI), oven.publish("/plant/oven/temp")]
-    plant.settle()
-    for each in publishers:
-        oven.write(each, PAYLOAD)
-    plant.settle()
-    assert [oven.node.publisher(each).taken_from(0) for each in publishers] == [0, 1]
