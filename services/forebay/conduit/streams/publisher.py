@@ -164,6 +164,7 @@ class Publisher:
     async def _spill(self, spill_queue: PublisherSpillQueue, samples: Sequence[bytes]) -> BatchOutcome:
         """Write samples, or append them to the spill queue if it is not empty."""
         await self._until_deadline(spill_queue.until_room())
+        self._check_exists()
         if not spill_queue.has_room:
             return BatchOutcome(expired=len(samples))
         if not spill_queue.busy:

@@ -1,6 +1,7 @@
-"""`Publisher.drained` waits for no timer. The window and the spool are fakes."""
+"""Draining and removing a publisher, without any timer. The window and the spool are fakes."""
 
 import asyncio
+from math import inf
 from unittest.mock import AsyncMock, Mock
 
 import pytest
@@ -96,3 +97,17 @@ async def test_drained_fails_when_its_publisher_is_removed(handle, spill_queue):
     draining = await start_draining(handle, spill_queue)
     await handle.change(exists=False)
     assert isinstance(draining.exception(), UnknownPublisherError)
+
+
+async def test_publisher_that_is_removed_while_its_batch_waits_writes_nothing(handle):
+    handle.settings = Mock(deadline=inf)
+    room, runtime = asyncio.Event(), Mock()
+    spill_queue = Mock(until_room=room.wait, busy=False)
+    publisher = Publisher(runtime, handle, Mock(), spill_queue, AsyncMock(), AsyncMock())
+    publishing = asyncio.ensure_future(publisher.publish([b"900"]))
+    await settle()
+    await handle.change(exists=False)
+    room.set()
+    with pytest.raises(UnknownPublisherError):
+        await publishing
+    runtime.write.assert_not_called()
