@@ -79,7 +79,8 @@ class SpillManager(SpillPump[PublisherSpillQueue]):
             if not queue.settled:
                 self._detach(queue.owner, "its resource was refused")
             queue.handle.forget()
-            self._remove(queue.handle.number)
+            if queue in self._served:  # Otherwise the next publisher has got its number meanwhile.
+                self._remove(queue.handle.number)
 
     async def _close_queue(self, queue: PublisherSpillQueue) -> None:
         await queue.close()

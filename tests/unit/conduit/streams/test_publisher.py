@@ -111,3 +111,20 @@ async def test_publisher_that_is_removed_while_its_batch_waits_writes_nothing(ha
     with pytest.raises(UnknownPublisherError):
         await publishing
     runtime.write.assert_not_called()
+
+
+async def test_closing_queue_of_a_refused_publisher_leaves_that_of_the_next_one(handle, spool):
+    manager = SpillManager(Mock(available=True, spool=lambda _: spool), "node", FakeClock())
+    running = asyncio.ensure_future(manager.run())
+    closed = asyncio.Event()
+    refused = manager.create_queue(handle, "refused", 1000)
+    refused.close, handle.exists, handle.forget = AsyncMock(side_effect=closed.wait), False, Mock()
+    refused.retire()
+    await settle()
+    refused.close.assert_awaited_once()
+    successor = manager.create_queue(FakeHandle(), "successor", 1000)
+    closed.set()
+    await settle()
+    running.cancel()
+    await asyncio.wait([running])
+    assert manager.find_queue(handle.number) is successor
