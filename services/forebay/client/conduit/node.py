@@ -17,7 +17,7 @@ from forebay.client.conduit.declaration import Declaration
 from forebay.client.conduit.errors import NodeClosedError, ResourceRefusedError
 from forebay.client.conduit.gatherer import Gatherer
 from forebay.client.conduit.listener import NodeListener
-from forebay.client.conduit.publisher import REMOVED, Publisher
+from forebay.client.conduit.publisher import Publisher
 from forebay.client.conduit.subscription import Subscription
 from forebay.protocols.conduit.authenticator import Authentication, max_senders
 from forebay.protocols.conduit.conduits.publisher import Congestion
@@ -562,7 +562,7 @@ class Node:
     def _drop_publisher(self, number: int) -> None:
         """Take its number from a removed publisher, which would otherwise write as the next one that gets it."""
         publisher = self._publishers.pop(number)
-        publisher.number = REMOVED
+        publisher.detach()
         self._unmatched_before += publisher.unmatched
 
     def _report_spilled(self, publisher: Publisher, cause: str) -> None:

@@ -30,7 +30,7 @@ BYTES_PER_YIELD = 256 << 10
 """The same limit for the size of writes that never give up, because they do not wait while the path can take them."""
 UNSPILL_BATCH = 256
 """Spilled samples moved to the window at a time."""
-REMOVED = -2
+_REMOVED = -2
 """The number of a removed publisher. -1 means none to the gatherer."""
 
 log = LibraryLogger(__name__)
@@ -90,6 +90,8 @@ class Publisher:
         self, number: int, writer: Writer, congestion: Congestion, spill_bytes: int, deadline: float = inf
     ) -> None:
         self.number = number
+        self._slot = number
+        """Its number for as long as that is its own."""
         self.dropped = 0
         """Number of samples dropped because the window was full, with `Congestion.DROP`."""
         self.unmatched = 0
@@ -114,7 +116,7 @@ class Publisher:
     @property
     def matched(self) -> bool:
         """Whether samples would reach a subscriber now. Wait for it with `Node.until`."""
-        return self._writer.is_matched(self.number)
+        return self._writer.is_matched(self._slot)
 
     async def write(self, samples: Sequence[bytes]) -> int:
         """Write samples in order. With `Congestion.BLOCK`, wait while the window is full.
@@ -135,19 +137,19 @@ class Publisher:
             UnknownPublisherError: The publisher is closed or its resource was refused.
             NodeClosedError: The node is not open.
         """
-        if self._gatherer.add(self.number, samples):
+        if self._gatherer.add(self._slot, samples):
             return len(samples)
         write = await self._write(samples)
         return write.written + write.spilled
 
     async def _write(self, samples: Sequence[bytes]) -> Write:
         refuse_single("samples", samples)
-        in_burst = self._gatherer.is_gathering(self.number)
+        in_burst = self._gatherer.is_gathering(self._slot)
         await self._writer.discovered(self._congestion, self._deadline)
         if self._spilled_bytes >= self._limit:
             raise SpillFullError(self._spilled_bytes, self._limit)
         try:
-            write = self._writer.write(self.number, samples)
+            write = self._writer.write(self._slot, samples)
         except TypeError:
             check_payloads("samples", samples)  # Not earlier: text works if all subscribers are on this node.
             raise
@@ -155,14 +157,14 @@ class Publisher:
         if write.pending:
             await self._writer.written(write)
         elif in_burst or write.dropped or write.spilled or self._is_yield_due(samples):
-            await self._writer.pause(self.number)
+            await self._writer.pause(self._slot)
         self.unmatched += write.unmatched
         if write.expired:
             raise ExpiredError(write.written, write.expired)
         if write.error:
             raise write.error
         self.dropped += write.dropped
-        self._writer.gather(self.number, in_burst=in_burst)
+        self._writer.gather(self._slot, in_burst=in_burst)
         return write
 
     def _is_yield_due(self, samples: Sequence[bytes]) -> bool:
@@ -193,7 +195,7 @@ class Publisher:
             SettingError: The publisher is unreliable.
             ConduitError: See `write`.
         """
-        if not self._writer.is_reliable(self.number):
+        if not self._writer.is_reliable(self._slot):
             raise SettingError(UNRELIABLE)
         refuse_single("samples", samples)
         attempts, rest = 1, list(samples)
@@ -219,16 +221,16 @@ class Publisher:
             durable: Whether they need a durable subscription.
             skip_suspended: See `deliver`.
         """
-        return self._writer.audience(self.number).obstacle(durable=durable, skip_suspended=skip_suspended)
+        return self._writer.audience(self._slot).obstacle(durable=durable, skip_suspended=skip_suspended)
 
     async def _until_outcome(self, position: int | None, *, skip_suspended: bool) -> tuple[int, int]:
         """Wait for the samples from a position, or for the latest one. Return the numbers of lost and taken samples."""
         core, first, reported = self._writer.participant.node, position, b""
         while True:
-            lost = await self._writer.settled(self.number, position)
+            lost = await self._writer.settled(self._slot, position)
             if first is None:
-                first = core.publisher(self.number).position - 1
-            outcome = core.outcome(self.number, first, skip_suspended=skip_suspended)
+                first = core.publisher(self._slot).position - 1
+            outcome = core.outcome(self._slot, first, skip_suspended=skip_suspended)
             if not outcome.waiting:
                 return lost, outcome.taken
             if outcome.suspended_peer != reported:
@@ -252,8 +254,12 @@ class Publisher:
             UnknownPublisherError: The publisher is already closed or its resource was refused.
             NodeClosedError: The node is not open.
         """
-        self._writer.forget_publisher(self.number)
+        self._writer.forget_publisher(self._slot)
         self._spilled.clear()
+
+    def detach(self) -> None:
+        """Stop using the number, which the next publisher may get. Internal: called by the node."""
+        self._slot = _REMOVED
 
     def spill(self, samples: Sequence[bytes]) -> None:
         """Append samples to the spill buffer. Internal: called by the node."""
@@ -267,11 +273,11 @@ class Publisher:
             if not self.matched:
                 return
             batch = [aside[position] for position in range(min(len(aside), UNSPILL_BATCH))]
-            written = self._writer.unspill(self.number, batch)
+            written = self._writer.unspill(self._slot, batch)
             for _ in range(written):
                 self._spilled_bytes -= len(aside.popleft())
             if written < len(batch):
                 return
-        self._writer.spill_ended(self.number)
+        self._writer.spill_ended(self._slot)
 
     room = capacity_available  # its former name

@@ -137,6 +137,7 @@ async def test_removed_publisher_does_not_deliver_as_the_next_one(plant, join, e
         await attachment.subscribe("/plant/**")
         oven = await join("oven")
         removed = oven.publisher("/plant/kiln/temp" if end == "refused" else "/plant/oven/flow")
+        number = removed.number
         if end == "closed":
             removed.close()
         else:
@@ -146,3 +147,4 @@ async def test_removed_publisher_does_not_deliver_as_the_next_one(plant, join, e
         with pytest.raises(UnknownPublisherError, match="its resource was refused"):
             await removed.deliver([b"900"])
         await allowed.deliver([b"180"])
+        assert removed.number == allowed.number == number
