@@ -6,7 +6,7 @@ from ipaddress import ip_network
 import pytest
 
 from forebay.protocols.conduit.access.gate import MAX_HANDSHAKES
-from forebay.protocols.conduit.access.keyring import MAX_STREAMS
+from forebay.protocols.conduit.access.keyring import MAX_STREAMS, Keyring
 from forebay.protocols.conduit.authenticator import Authentication, Authenticator
 from forebay.protocols.conduit.errors import SettingError
 from forebay.protocols.conduit.session.identity import PEER_ID, RESUME, resume_proof, with_session
@@ -256,3 +256,14 @@ def test_peer_without_a_key_does_not_pass_for_an_absent_configured_peer(plant):
     plant.settle()
     assert plant.session(b"gateway").connected
     assert not plant.hub.node.sessions.reaches("gateway")
+
+
+@pytest.mark.parametrize(
+    ("host", "name"),
+    [("::ffff:192.0.2.1", "four"), ("2001:db8::1", "six"), ("::ffff:192.0.3.1", None), ("2001:db9::1", None)],
+)
+def test_source_on_an_ipv6_socket_is_found_in_the_networks_of_its_own_family(host, name):
+    keyring = Keyring(Plant().hub.node.authenticator)
+    keyring.replace([keyless("four", "192.0.2.0/28"), keyless("six", "2001:db8::/32")])
+    found = keyring.at((host, 7447))
+    assert (found and found.name) == name
