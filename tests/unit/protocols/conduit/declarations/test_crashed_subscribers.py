@@ -270,3 +270,16 @@ def test_repetitions_for_new_subscribers_do_not_end_the_session_of_an_awaited_pe
     plant.net.heal()
     plant.net.run_until(lambda: len(vehicle.received[URI]) >= count, limit=10)
     assert (vehicle.received[URI][:count], plant.lost) == (numbered(count, size), 0)
+
+
+@pytest.mark.parametrize("silence", [0, SUSPENDED])
+def test_full_window_counts_as_delaying_a_new_subscriber_only_if_its_peer_is_suspended(plant, silence):
+    plant.device("dead")
+    plant.crash("dead", silence)
+    plant.attempt(200, 1000)
+    plant.hub.subscribe(URI)
+    plant.net.run(0.1)
+    [peer] = plant.hub.node.sessions.peers
+    # The window of a suspended peer is stretched, after which it delays nobody.
+    assert bool(plant.write.pending) == (not silence)
+    assert not any(each.delays_local for each in plant.hub.node.transmission.to(peer))
