@@ -242,7 +242,8 @@ class SessionManager:
         peer_id = self.static_peers.get(address, b"")
         peer = self.peers.by_id(peer_id) if peer_id else None
         # A device without a key can use the ID of a node that is absent.
-        return peer_id == self.settings.peer_id or (peer is not None and peer.connected and peer.device is None)
+        is_connected = peer is not None and peer.connected and (peer.device is None or peer.address == address)
+        return peer_id == self.settings.peer_id or is_connected
 
     def _identify(self, address: Hashable, peer_id: bytes) -> None:
         if address in self.static_peers:

@@ -267,3 +267,11 @@ def test_source_on_an_ipv6_socket_is_found_in_the_networks_of_its_own_family(hos
     keyring.replace([keyless("four", "192.0.2.0/28"), keyless("six", "2001:db8::/32")])
     found = keyring.at((host, 7447))
     assert (found and found.name) == name
+
+
+def test_configured_peer_without_a_key_is_reached_at_its_own_address(plant):
+    plant.hub.node.seek(["192.0.2.1"])
+    plant.start("192.0.2.1", b"zhe", b"")
+    plant.settle()
+    assert plant.session(b"zhe").connected
+    assert plant.hub.node.sessions.reaches("192.0.2.1")
