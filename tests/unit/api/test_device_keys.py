@@ -142,8 +142,15 @@ OTHERS = ("192.0.2.64/26", "192.0.2.128/25", "2001:db8::/32")
     ],
 )
 def test_held_change_gives_no_address_the_rights_of_a_later_rule(before, stated, networks):
-    rules = narrowed_service(read(spec(*before)).resource, spec(*stated)).spec.authentication.devices
-    assert {rule.name: rule.networks for rule in rules}["trusted"] == networks
+    node = narrowed_service(read(spec(*before)).resource, spec(*stated))
+    assert {rule.name: rule.networks for rule in node.spec.authentication.devices}["trusted"] == networks
+    assert narrowed_service(node, spec(*stated)) == node
+
+
+def test_right_is_removed_beside_an_invalid_field_of_its_rule():
+    node = read(spec(OVENS | {"publish": ["/a"], "subscribe": ["/b"]})).resource
+    [rule] = narrowed_service(node, spec(OVENS | {"publish": [], "subscribe": ["/b/"]})).spec.authentication.devices
+    assert (rule.publish, rule.subscribe) == ((), ("/b",))
 
 
 def test_rule_is_removed_beside_an_invalid_one():

@@ -31,7 +31,7 @@ def with_stated_devices(node: ConduitNode, spec: Any) -> ConduitNode:
 
 
 def _stated_rules(authentication: Any, previous: Sequence[DeviceRule]) -> Sequence[DeviceRule]:
-    """Return the stated rules. An invalid one stays as it was, and does not hold up changes to the others."""
+    """Return the stated rules. An invalid field stays as it was, and does not hold up changes to the others."""
     stated = authentication.get("devices") if isinstance(authentication, Mapping) else None
     if not isinstance(stated, list):
         return stated_field(Authentication, authentication, "devices", previous) or ()
@@ -41,8 +41,13 @@ def _stated_rules(authentication: Any, previous: Sequence[DeviceRule]) -> Sequen
             rules.append(DeviceRule.model_validate(each))
         except ValueError:
             name = each.get("name") if isinstance(each, Mapping) else None
-            rules += [old for old in previous if old.name == name]
+            rules += [_with_valid_fields(old, each) for old in previous if old.name == name]
     return rules
+
+
+def _with_valid_fields(old: DeviceRule, stated: Any) -> DeviceRule:
+    fields = {name: stated_field(DeviceRule, stated, name, getattr(old, name)) for name in DeviceRule.model_fields}
+    return old.model_copy(update=fields)
 
 
 def _common_rules(previous: Sequence[DeviceRule], stated: Sequence[DeviceRule]) -> Iterator[DeviceRule]:
@@ -59,7 +64,7 @@ def _common_rules(previous: Sequence[DeviceRule], stated: Sequence[DeviceRule]) 
         if old.networks:
             # The first rule with an address applies, so an address that has lost its rule must not get a later one.
             earlier = {*_networks_before(previous, old), *_networks_before(stated, new)}.difference(kept)
-            common = [each for each in old.networks if each in (new.networks or ())]
+            common = [each for each in old.networks if _is_within(each, new.networks or ())]
             changes["networks"] = _without(common, earlier)
             kept += map(_network, changes["networks"])
         if old.keys_from or changes["networks"]:
@@ -68,6 +73,10 @@ def _common_rules(previous: Sequence[DeviceRule], stated: Sequence[DeviceRule]) 
 
 def _network(text: str) -> Network:
     return ip_network(text, strict=False)
+
+
+def _is_within(text: str, networks: Sequence[str]) -> bool:
+    return not any(_parts_outside(_network(text), list(map(_network, networks))))
 
 
 def _networks_before(rules: Sequence[DeviceRule], rule: DeviceRule) -> list[Network]:
