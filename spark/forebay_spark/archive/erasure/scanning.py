@@ -23,7 +23,7 @@ MIN_ROWS = 2_000_000
 """The driver examines fewer rows itself, because workers need seconds to start."""
 TASK_ROWS = 2_000_000
 BYTES_PER_ROW = 100
-"""A file of larger rows counts as one row for each so many bytes."""
+"""A file of larger rows counts as its size divided by this."""
 TASKS_PER_CORE = 8
 """The tasks of one Spark job, which share their credentials."""
 
