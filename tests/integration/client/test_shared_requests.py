@@ -10,7 +10,7 @@ import pytest
 
 from compat.released_code import extract
 from forebay.client import ArticleTooLargeError, ClosedError, Outcome, OutfeedClient
-from forebay.client.conduitservice import ConduitClient
+from forebay.client.conduitservice import ConduitClient, Slow
 from forebay.testing import TemporaryServices
 from forebay.testing.manifests import resource
 from integration.cancellation.rows import router
@@ -100,6 +100,19 @@ async def test_durable_delivery_waits_alone_and_is_stored_when_it_returns(condui
     await conduit.create_subscription("kept", "/kept")
     assert set(await asyncio.gather(*waiting)) == {1}
     assert await conduit.delete_subscription("kept") == 20
+
+
+@pytest.mark.parametrize("slow", [None, Slow.SLOW_DROP], ids=["end", "drop"])
+async def test_shared_request_does_not_overflow_a_small_queue_that_is_read(attachment, slow):
+    subscription = await attachment.subscribe("/small", slow=slow, queued_samples=100)
+    publisher = await attachment.publisher("/small")
+    await publisher.deliver([b"first"])
+    assert await read(subscription, 1) == [b"first"]
+    await asyncio.gather(*(publisher.publish([sample]) for sample in SAMPLES[:120]))
+    received = []
+    while SAMPLES[119] not in received:
+        received += await read(subscription, 1)
+    assert received == SAMPLES[:120]
 
 
 async def test_unreliable_publisher_cannot_deliver(attachment):

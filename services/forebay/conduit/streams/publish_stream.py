@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+from itertools import chain
+from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.conduit.errors import stopping, translate_errors
@@ -98,7 +100,11 @@ class PublishStream:
 
     async def _handle(self, request: pb.PublishRequest) -> None:
         position = None
-        for number, batch in enumerate((request, *request.more), 1):
+        room = 0 if request.more else inf
+        for number, batch in enumerate(chain([request], request.more), 1):
+            if len(batch.samples) > room:
+                room = await self._until_room(len(batch.samples))
+            room -= len(batch.samples)
             has_audience = batch.HasField("audience")
             outcome = await self._publish(batch, has_audience=has_audience)
             self._outcomes.add(outcome)
@@ -112,6 +118,12 @@ class PublishStream:
                 await asyncio.sleep(0)
         if position is not None:
             await self._confirm(self._drained_position if self._drained else position)
+
+    async def _until_room(self, samples: int) -> float:
+        self._is_publishing = True
+        room = await self._publisher.until_room(samples)
+        self._is_publishing = False
+        return room
 
     async def _publish(self, batch: pb.PublishRequest, *, has_audience: bool) -> BatchOutcome:
         # The first request may only name the publisher and have no samples.

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from forebay.conduit.streams.attachments import Quota
 from forebay.conduit.streams.outcomes import BatchOutcome
+from forebay.conduit.streams.pacing import until_room
 from forebay.protocols.conduit.audience import NO_AUDIENCE, POLL_INTERVAL, UNRELIABLE
 from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.errors import ConduitError, SampleTooLargeError, UnknownPublisherError, WindowFullError
@@ -79,6 +80,10 @@ class Publisher:
             audience = self._runtime.audience(self.handle.number)
             problem = audience.obstacle(durable=durable, skip_suspended=skip_suspended)
         return BatchOutcome(refused=samples, reason=NO_AUDIENCE, problem=problem) if problem else None
+
+    async def until_room(self, samples: int) -> float:
+        """Let the local subscribers make room for a batch, and return for how many samples they have it."""
+        return await until_room(self._runtime.core, self.handle.settings.rid, samples) if self.handle.exists else inf
 
     async def taken_now(self, position: int) -> int:
         """Return how many samples from `position` are delivered, or 0 if `outcome` would wait or skip a peer."""
