@@ -353,6 +353,8 @@ class Publisher:
             ClosedError: The publisher is closed.
         """
         reported = self._reported
+        if self._unwritten:
+            await asyncio.wait(list(self._unwritten))
         await self._until_drained()
         self._unmatched_warning.check(self.unmatched)
         self._reported = self.lost_samples + self._unknown

@@ -140,3 +140,13 @@ async def test_unwritten_delivery_is_checked_by_the_client_after_a_rollback(node
     assert node.batches == []
     node.status = pb.GetPublisherResponse(matched=True)
     assert await delivering == 1
+
+
+async def test_drained_waits_for_the_calls_that_began_before_it(node, publisher):
+    node.results.append(None)
+    both = asyncio.gather(publisher.publish([b"a"]), publisher.drained())
+    await settle()
+    assert (node.batches, node.drains) == ([b"a"], [])
+    node.streams[-1].send(pb.PublishResponse(results=[pb.BatchResult(count=1, accepted=1)]))
+    await both
+    assert len(node.drains) == 1
