@@ -9,7 +9,7 @@ from unittest.mock import patch
 import pytest
 
 from compat.released_code import extract
-from forebay.client import ArticleTooLargeError, ClosedError, Outcome, OutfeedClient
+from forebay.client import ArticleTooLargeError, ClientError, ClosedError, Outcome, OutfeedClient
 from forebay.client.conduitservice import ConduitClient, Slow
 from forebay.testing import TemporaryServices
 from forebay.testing.manifests import resource
@@ -171,6 +171,23 @@ async def test_closing_the_client_ends_a_shared_offer(outfeed):
     await outfeed.close()
     with pytest.raises(ClosedError):
         await offering
+
+
+async def iterate(offer):
+    return [each async for each in offer]
+
+
+async def collect(offer):
+    return await offer
+
+
+@pytest.mark.parametrize(("first", "second"), [(collect, collect), (collect, iterate), (iterate, collect)])
+async def test_offer_is_not_sent_again_by_a_second_use(outfeed, first, second):
+    offer = outfeed.offer(articles("once"))
+    await first(offer)
+    with pytest.raises(ClientError, match="already awaited or iterated"):
+        await second(offer)
+    assert offer.counts.offered == 1
 
 
 async def test_only_an_offer_that_is_never_used_warns(outfeed, caplog):

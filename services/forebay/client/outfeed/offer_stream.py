@@ -12,7 +12,7 @@ from typing import Any
 from grpc.aio import AioRpcError, InternalError
 
 from forebay.client.counts import OfferCounts
-from forebay.client.errors import ProtocolError
+from forebay.client.errors import ClientError, ProtocolError
 from forebay.client.failures import is_proxy_refusal
 from forebay.client.outfeed.addressed_article import AddressedArticle
 from forebay.client.outfeed.article_batcher import ArticleBatcher, Articles
@@ -37,6 +37,7 @@ QUIET_SECONDS = 60.0
 """Time after which an idle call counts as connected. Earlier releases send nothing on it, but failures show sooner."""
 OFFER = f"/{pb.DESCRIPTOR.services_by_name['OutfeedService'].full_name}/Offer"
 DEFAULT_SETTINGS = OfferSettings()
+ALREADY_USED = "the offer was already awaited or iterated: keep its verdicts, or call `offer` again"
 
 log = LibraryLogger(__name__)
 
@@ -54,9 +55,11 @@ class OfferStream:
         ServiceError: The service refused the stream, or stayed unavailable or full for too long.
         ArticleTooLargeError: An article exceeds the size limit in the settings.
         ProtocolError: The service sent an invalid verdict.
+        ClientError: It was awaited and also iterated, or awaited twice.
     """
 
     _is_unused = False
+    _is_awaited = False
 
     def __init__(
         self,
@@ -95,10 +98,12 @@ class OfferStream:
         return self._collect().__await__()
 
     async def _collect(self) -> list[pb.Verdict]:
-        self._is_unused = False
+        if not self._is_unused:
+            raise ClientError(ALREADY_USED)
+        self._is_unused, self._is_awaited = False, True
         articles = _shareable(self._articles)
         if self._shared is None or not articles:
-            return [verdict async for verdict in self]
+            return [verdict async for verdict in self._verdicts()]
         self.counts.offered = len(articles)
         verdicts = await self._shared.offer(articles)
         judged = sum(verdict.count for verdict in verdicts)
@@ -110,8 +115,13 @@ class OfferStream:
             self.counts.count(verdict)
         return verdicts
 
-    async def __aiter__(self) -> AsyncIterator[pb.Verdict]:
+    def __aiter__(self) -> AsyncIterator[pb.Verdict]:
         """Yield runs of verdicts. Articles are numbered from 0 in source order."""
+        if self._is_awaited:
+            raise ClientError(ALREADY_USED)
+        return self._verdicts()
+
+    async def _verdicts(self) -> AsyncIterator[pb.Verdict]:
         self._is_unused = False
         reading = asyncio.ensure_future(self._batcher.fill())
         window = self._window
