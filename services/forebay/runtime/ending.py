@@ -1,8 +1,9 @@
 """The rule by which every client ends: which ends hand over their work, for how long, and how the rest is logged."""
 
 import asyncio
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Generator
 from contextlib import suppress
+from typing import Any
 
 from forebay.util.ending import UNFINISHED as UNFINISHED
 from forebay.util.ending import is_successful as is_successful
@@ -31,12 +32,17 @@ class EndSignal:
         self._error: BaseException | None = None
 
     def future(self) -> asyncio.Future[None]:
-        """Return the future. One that was cancelled, as by a timeout around its `await`, is replaced."""
+        """Return the future. One that was cancelled, as by `wait_for` of Python 3.11, is replaced."""
         if self._future is None or self._future.cancelled():
-            self._future = asyncio.get_running_loop().create_future()
+            self._future = _EndFuture(self)
             if self._has_ended:
                 self._complete(self._future)
         return self._future
+
+    async def wait(self) -> None:
+        """Wait for the end without raising its error. Cancelling one caller affects no other."""
+        while not (future := self.future()).done():
+            await asyncio.wait([future])
 
     def set(self, error: BaseException | None = None) -> None:
         """Record the end, and the error that has caused it. Only the first call counts."""
@@ -52,3 +58,15 @@ class EndSignal:
         else:
             future.set_exception(self._error)
             future.exception()  # marks it as retrieved, because looking at it is optional
+
+
+class _EndFuture(asyncio.Future[None]):
+    """Unlike a plain future, it is not cancelled together with a task that awaits it."""
+
+    def __init__(self, signal: EndSignal) -> None:
+        super().__init__(loop=asyncio.get_running_loop())
+        self._signal = signal
+
+    def __await__(self) -> Generator[Any, None, None]:
+        yield from self._signal.wait().__await__()
+        return self._signal.future().result()

@@ -79,3 +79,22 @@ async def test_timeout_around_ended_does_not_end_a_thread(tmp_path):
         assert not thread.ended.done()
         await thread.end()
         assert thread.ended.result() is None
+
+
+async def test_timeout_around_ended_disturbs_no_other_waiter(tmp_path):
+    async def supervise():
+        await thread.ended
+
+    async with router.world(tmp_path) as world:
+        thread, calls = await world.process.thread("billing"), []
+        thread.ended.add_done_callback(calls.append)
+        waiters = asyncio.gather(supervise(), thread.wait())
+        with pytest.raises(TimeoutError):
+            async with asyncio.timeout(0):
+                await thread.ended
+        await asyncio.sleep(0)
+        assert calls == []
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(thread.ended, 0)
+        await thread.end()
+        assert await waiters == [None, None]

@@ -349,7 +349,7 @@ class Thread(Sender):
     async def end(self) -> None:
         """Stop the thread, and wait until it has ended and all its messages have receipts."""
         self.stop()
-        await asyncio.wait([self.ended])
+        await self._end_signal.wait()
         await self._process.flushed(self)
 
     async def wait(self) -> None:
@@ -358,7 +358,7 @@ class Thread(Sender):
         Raises:
             Exception: The exception that ended the thread, if any.
         """
-        await asyncio.shield(self.ended)
+        await self.ended
 
 
 def _complete(outcome: asyncio.Future[None], marker: Marker, recipient: str, failure: Failure | None) -> None:
