@@ -160,6 +160,28 @@ for number in range(100):
     assert [int(received.get()) for _ in range(100)] == list(range(100))
 
 
+@pytest.mark.slow
+def test_callbacks_keep_running_after_the_main_thread_has_ended(services):
+    program = f"""
+import threading
+from forebay.client.sync import SyncProcess
+process, reported = SyncProcess({services.address_of("Router")!r}, "late"), threading.Event()
+process.thread("late-echo", lambda thread, message: thread.reply(message, "echo", message.body))
+process.thread("late-refuser", lambda thread, message: thread.reject(message), manual_ack=True)
+caller = process.thread("late-caller", on_event=lambda *_: reported.set())
+
+def serve():
+    threading.main_thread().join()
+    print(caller.request("late-echo", "ping", b"17").body)
+    caller.send("late-refuser", "charge")
+    print(reported.wait(60))
+
+threading.Thread(target=serve).start()
+"""
+    result = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
+    assert (result.stdout.split(), result.stderr) == (["b'17'", "True"], "")
+
+
 def test_process_without_a_router_names_its_address_and_closes():
     address = f"127.0.0.1:{free_port()}"
     with pickle.loads(pickle.dumps(SyncProcess(address, "shop", timeout=0.05))) as process:  # noqa: S301

@@ -19,6 +19,7 @@ from forebay.client.conduitservice import (
 from forebay.client.conduitservice.pods import Pods
 from forebay.client.secret import mount_of, read_pods
 from forebay.client.sync.background import LOOP, SyncClient
+from forebay.client.sync.callback_thread import CallbackThread
 from forebay.client.sync.end_future import EndFuture
 from forebay.client.sync.wrapping import SyncHandle, blocking, listing, opening, receive, refuse_async, without_exit
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
@@ -182,9 +183,10 @@ class SyncAttachment(SyncHandle[Attachment]):
     def answer(self, uri: str, answer: Callable[[pb.PeerQuery], Iterable[tuple[str, bytes]]]) -> SyncResponder:
         """Answer the queries of peers with a plain function, which runs in another thread. See `Attachment.answer`."""
         refuse_async("answer", answer)
+        thread = CallbackThread("forebay-answer")
 
         async def answer_in_thread(query: pb.PeerQuery) -> list[tuple[str, bytes]]:
-            return await asyncio.to_thread(without_exit(lambda: list(answer(query))))
+            return await thread.run(without_exit(lambda: list(answer(query))))
 
         return opening(Attachment.answer, SyncResponder)(self, uri, answer_in_thread)
 

@@ -15,6 +15,7 @@ from forebay.client.errors import ClientError, ClosedError
 from forebay.client.router import Event, Process, ProcessSettings, QueueLimits, Thread
 from forebay.client.secret import read_secret
 from forebay.client.sync.background import DEFAULT_TIMEOUT, LOOP, SyncClient
+from forebay.client.sync.callback_thread import CallbackThread
 from forebay.client.sync.end_future import EndFuture
 from forebay.client.sync.wrapping import SyncHandle, awaitable, blocking, refuse_async, self_timed, without_exit
 from forebay.protocols.router.address import check_name
@@ -89,6 +90,13 @@ class SyncThread(SyncHandle[Thread]):
     def close(self) -> None:
         """Stop the thread, and wait until its messages have receipts. See `Thread.end`."""
         self._call(Thread.end)
+
+
+class _BackgroundProcess(Process):
+    """Its handlers keep running while Python exits."""
+
+    def handler_pool(self, name: str) -> CallbackThread:
+        return CallbackThread(name)
 
 
 class _ProcessOpener(Closing):
@@ -202,9 +210,11 @@ class SyncProcess(SyncClient[_ProcessOpener]):
         refuse_async("on_event", on_event)
 
         async def start(opener: _ProcessOpener) -> SyncThread:
+            events = on_event and CallbackThread(f"{name}-events")
+
             async def report(_thread: Thread, event: Event) -> None:
-                if on_event:
-                    result = await asyncio.to_thread(without_exit(on_event), started, event)
+                if on_event and events:
+                    result = await events.run(partial(without_exit(on_event), started, event))
                     refuse_awaitable("on_event", result, "use a plain function")
 
             process = await opener.opened()
@@ -252,7 +262,7 @@ class SyncProcess(SyncClient[_ProcessOpener]):
             LOOP.run(partial(self._client.close, error), None)
 
     def _connect(self) -> _ProcessOpener:
-        create = partial(Process.connect, self._routers, self._name, tls=self._tls, settings=self._settings)
+        create = partial(_BackgroundProcess.connect, self._routers, self._name, tls=self._tls, settings=self._settings)
         return _ProcessOpener(create)
 
     def _problem(self, client: _ProcessOpener) -> str:

@@ -4,7 +4,7 @@ import asyncio
 import time
 from collections import deque
 from collections.abc import Awaitable, Callable, Coroutine
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Executor
 from datetime import timedelta
 from functools import partial
 from typing import Any, TypeAlias, TypeVar
@@ -327,11 +327,10 @@ async def finish_call(result: object) -> None:
     refuse_generator("the handler", result)
 
 
-async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEvent | None) -> None:
-    """Work like `run`, but call the handler in an OS thread."""
+async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEvent | None, pool: Executor) -> None:
+    """Work like `run`, but call the handler in the OS thread of `pool`, which it shuts down at the end."""
     loop = asyncio.get_running_loop()
     facade = BlockingThread(thread, loop)
-    pool = ThreadPoolExecutor(1, thread_name_prefix=thread.name)
     try:
         while thread.state < STOPPED:
             await _handle_events(thread, on_event)

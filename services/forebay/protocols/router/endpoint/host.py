@@ -3,6 +3,7 @@
 import asyncio
 import secrets
 from collections.abc import Coroutine, Iterable
+from concurrent.futures import Executor, ThreadPoolExecutor
 from inspect import iscoroutinefunction
 from types import TracebackType
 from typing import Any, Protocol, Self, cast, get_args
@@ -150,6 +151,10 @@ class BaseProcess:
         except ServiceError as error:
             self._supervisor.fail(error)
             raise
+
+    def handler_pool(self, name: str) -> Executor:
+        """Return the executor for the plain handler of a thread. Internal."""
+        return ThreadPoolExecutor(1, thread_name_prefix=name)
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         """Run a coroutine as a task that is cancelled when the process ends."""
@@ -588,7 +593,8 @@ class ThreadSupervisor:
                 await run(thread, rejecting(awaited, failures) if failures else awaited, on_event)
             else:
                 blocking = cast("BlockingHandler", handler)
-                await run_blocking(thread, rejecting_blocking(blocking, failures) if failures else blocking, on_event)
+                blocking = rejecting_blocking(blocking, failures) if failures else blocking
+                await run_blocking(thread, blocking, on_event, self._process.handler_pool(thread.name))
         except Exception as problem:
             error = problem
             is_rejectable = thread.interrupted is not None and on_error != "reject"

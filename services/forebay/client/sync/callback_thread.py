@@ -1,0 +1,55 @@
+"""The OS thread in which a callback of a blocking client runs."""
+
+import asyncio
+import threading
+from collections.abc import Callable
+from concurrent.futures import Executor, Future
+from contextvars import copy_context
+from functools import partial
+from queue import SimpleQueue
+from typing import Any, ParamSpec, TypeVar
+
+T = TypeVar("T")
+P = ParamSpec("P")
+
+_Call = tuple[Callable[[], Any], Future[Any]]
+
+
+class CallbackThread(Executor):
+    """Runs calls one at a time. Unlike a `ThreadPoolExecutor`, it keeps working after the main thread has ended."""
+
+    def __init__(self, name: str) -> None:
+        """Start the thread now, because Python starts none while it exits."""
+        self._calls: SimpleQueue[_Call | None] = SimpleQueue()
+        threading.Thread(target=_serve, args=(self._calls,), name=name, daemon=True).start()
+
+    def __del__(self) -> None:
+        self.shutdown()
+
+    def submit(self, function: Callable[P, T], /, *arguments: P.args, **options: P.kwargs) -> Future[T]:
+        """Queue a call, and return the future of its result."""
+        outcome: Future[T] = Future()
+        self._calls.put((partial(function, *arguments, **options), outcome))
+        return outcome
+
+    async def run(self, call: Callable[[], T]) -> T:
+        """Like `asyncio.to_thread`."""
+        return await asyncio.wrap_future(self.submit(copy_context().run, call))
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        """End the thread after the queued calls. This never waits, because a call may be stuck."""
+        self._calls.put(None)
+
+
+def _serve(calls: SimpleQueue[_Call | None]) -> None:
+    while call := calls.get():
+        _run(*call)
+        del call  # It may refer to the executor, which ends this thread when it is deleted.
+
+
+def _run(function: Callable[[], T], outcome: Future[T]) -> None:
+    if outcome.set_running_or_notify_cancel():
+        try:
+            outcome.set_result(function())
+        except BaseException as error:  # noqa: BLE001 (the caller gets it)
+            outcome.set_exception(error)
