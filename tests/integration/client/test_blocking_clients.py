@@ -10,7 +10,7 @@ from queue import SimpleQueue
 
 import pytest
 
-from forebay.client import TIMEOUT_ERRORS, ClosedError, DeadlineExceededError, Outcome
+from forebay.client import TIMEOUT_ERRORS, ClientError, ClosedError, DeadlineExceededError, Outcome
 from forebay.client.conduitservice import Publisher
 from forebay.client.router import Dropped, NoReplyError, QueueLimits, RegistrationError
 from forebay.client.sync import SyncConduitClient, SyncProcess, SyncPublisher
@@ -129,6 +129,20 @@ def test_exit_in_a_handler_ends_only_its_thread(services):
     assert "a callback raised SystemExit(3)" in str(quitter.ended.exception())
     process.thread("successor", echo)
     assert caller.request("successor", "ping", b"17").body == b"17"
+
+
+def test_callback_cannot_wait_for_its_own_end_but_can_stop_its_thread(services):
+    def close_and_stop(_thread, _message):
+        for each in (closer, process):
+            with pytest.raises(ClientError, match="cannot be closed by its own callback"):
+                each.close()
+        bystander.close()
+        closer.stop()
+
+    process = services.router()
+    closer, bystander = process.thread("closer", close_and_stop), process.thread("bystander")
+    process.thread("operator").send("closer", "quit")
+    assert (closer.ended.result(), bystander.ended.result()) == (None, None)
 
 
 def test_send_waits_for_a_full_recipient_and_sends_nothing_at_its_timeout(services):

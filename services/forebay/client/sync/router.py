@@ -3,6 +3,7 @@
 import asyncio
 import atexit
 import sys
+import threading
 from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import Future
 from contextlib import suppress
@@ -32,6 +33,24 @@ T = TypeVar("T")
 P = ParamSpec("P")
 
 _OPEN_PROCESSES: set["SyncProcess"] = set()
+
+
+class _Callback(threading.local):
+    """The process and the thread whose callback the calling OS thread runs, if it does."""
+
+    process: "SyncProcess | None" = None
+    thread = ""
+
+
+_CALLBACK = _Callback()
+
+
+def _as_callback(function: Callable[P, T], process: "SyncProcess", thread: str) -> Callable[P, T]:
+    def call(*arguments: P.args, **options: P.kwargs) -> T:
+        _CALLBACK.process, _CALLBACK.thread = process, thread
+        return function(*arguments, **options)
+
+    return without_exit(call)
 
 
 def _after_drain(send: Callable[Concatenate[Thread, P], T]) -> Callable[Concatenate[Thread, P], Awaitable[T]]:
@@ -70,6 +89,8 @@ class SyncThread(SyncHandle[Thread]):
     """Raise an alarm, which operators see in `forebay router alarms`."""
     clear_alarm = blocking(awaitable(Thread.clear_alarm))
     """Clear an alarm that this thread raised."""
+    stop = blocking(awaitable(Thread.stop))
+    """End the thread after the current message, without waiting for that. Its own callbacks may call it."""
 
     def __init__(self, target: Thread, owner: "SyncProcess") -> None:
         """Applications use `SyncProcess.thread`."""
@@ -89,6 +110,8 @@ class SyncThread(SyncHandle[Thread]):
 
     def close(self) -> None:
         """Stop the thread, and wait until its messages have receipts. See `Thread.end`."""
+        if _CALLBACK.process is self._client and _CALLBACK.thread == self._target.name:
+            raise ClientError("a thread cannot be closed by its own callback, for which it would wait: call `stop`")
         self._call(Thread.end)
 
 
@@ -214,14 +237,14 @@ class SyncProcess(SyncClient[_ProcessOpener]):
 
             async def report(_thread: Thread, event: Event) -> None:
                 if on_event and events:
-                    result = await events.run(partial(without_exit(on_event), started, event))
+                    result = await events.run(partial(_as_callback(on_event, self, name), started, event))
                     refuse_awaitable("on_event", result, "use a plain function")
 
             process = await opener.opened()
             _OPEN_PROCESSES.add(self)
             thread = await process.thread(
                 name,
-                handler and without_exit(handler),
+                handler and _as_callback(handler, self, name),
                 on_event=on_event and report,
                 queue=queue,
                 manual_ack=manual_ack,
@@ -256,6 +279,11 @@ class SyncProcess(SyncClient[_ProcessOpener]):
         self.close()
 
     def _end(self, error: BaseException | None) -> None:
+        if _CALLBACK.process is self:
+            raise ClientError(
+                "a process cannot be closed by its own callback, for which it would wait: "
+                "call the thread's `stop`, and close the process once the thread has `ended`"
+            )
         self._closed = True
         _OPEN_PROCESSES.discard(self)
         if self._client is not None:
