@@ -10,12 +10,13 @@ from queue import SimpleQueue
 
 import pytest
 
-from forebay.client import TIMEOUT_ERRORS, ClientError, ClosedError, DeadlineExceededError, Outcome
+from forebay.client import TIMEOUT_ERRORS, ClientError, ClosedError, DeadlineExceededError, NotFoundError, Outcome
 from forebay.client.conduitservice import Publisher
 from forebay.client.router import Dropped, NoReplyError, QueueLimits, RegistrationError
 from forebay.client.sync import SyncConduitClient, SyncProcess, SyncPublisher
 from forebay.pb.announcer.v1.announcer_pb2 import ClientAnnounce
 from forebay.testing import TemporaryServices
+from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.outfeed.articles import compose_article
 
@@ -88,6 +89,20 @@ def test_durable_subscription_keeps_what_was_not_acknowledged(services):
         consumer.stop()
         assert list(consumer) == []
     assert client.delete_subscription("kept") == 1
+
+
+async def test_receive_without_waiting_finds_what_has_arrived(services):
+    client = services.conduit()
+    client.create_subscription("polled", "/polled")
+    attachment = client.attach()
+    readers, publisher = [attachment.subscribe("/polled"), client.consume("polled")], attachment.publisher("/polled")
+    for sample in (b"a", b"b"):
+        publisher.deliver([sample], durable=True)
+        await eventually(lambda: all(each._target._waiting for each in readers))
+        assert [each.receive(0).samples for each in readers] == [[sample]] * 2
+    client.delete_subscription("polled")
+    with pytest.raises(NotFoundError):
+        readers[1].receive()
 
 
 def test_threads_share_a_router_thread_for_requests(services):

@@ -81,9 +81,19 @@ class Subscription:
 
     async def __anext__(self) -> pb.Delivery:
         """Wait for and return the next delivery."""
+        try:
+            await self._fill()
+        except ClosedError:
+            raise StopAsyncIteration from None
+        delivery = self._waiting.popleft()
+        self.unread -= len(delivery.samples)
+        return delivery
+
+    async def _fill(self) -> None:
+        """Wait until a delivery is waiting."""
         while not self._waiting:
             if isinstance(self._error, ClosedError):
-                raise StopAsyncIteration
+                raise self._error
             if self._reading is None or self._reading.done():
                 if self._error:
                     raise self._error
@@ -91,9 +101,6 @@ class Subscription:
                     self._start(self._read_current(self._call, self.client))
             self._changed.clear()
             await self._changed.wait()
-        delivery = self._waiting.popleft()
-        self.unread -= len(delivery.samples)
-        return delivery
 
     async def pull(self, limit: int = 0) -> None:
         """Request the samples that peers have buffered for a pull subscription. They arrive through the iterator.

@@ -21,7 +21,7 @@ from forebay.client.secret import mount_of, read_pods
 from forebay.client.sync.background import LOOP, SyncClient
 from forebay.client.sync.callback_thread import CallbackThread
 from forebay.client.sync.end_future import EndFuture
-from forebay.client.sync.wrapping import SyncHandle, blocking, listing, opening, receive, refuse_async, without_exit
+from forebay.client.sync.wrapping import Receiver, SyncHandle, blocking, listing, opening, refuse_async, without_exit
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.arguments import Directory, Seconds, as_seconds
 
@@ -61,6 +61,11 @@ class SyncSubscription(SyncHandle[Subscription]):
     pull = blocking(Subscription.pull)
     """Request the samples that peers have buffered for a pull subscription."""
 
+    def __init__(self, target: Subscription, owner: "SyncAttachment") -> None:
+        """Applications use `SyncAttachment.subscribe`."""
+        super().__init__(target, owner)
+        self._receiver = Receiver(target, target._fill)
+
     @property
     def missed(self) -> int:
         """Number of samples dropped because they were read too slowly, with `SLOW_DROP`."""
@@ -86,7 +91,7 @@ class SyncSubscription(SyncHandle[Subscription]):
         Raises:
             ServiceError: The subscription has failed permanently.
         """
-        return receive(self._target, timeout)
+        return self._receiver.receive(timeout)
 
     def close(self) -> None:
         """Undeclare the subscriber, and end the iteration in all threads."""
@@ -98,6 +103,11 @@ class SyncDurableConsumer(SyncHandle[Consumer]):
 
     ack = blocking(Consumer.ack)
     """Acknowledge a delivery and all earlier ones, and wait until the node has deleted them."""
+
+    def __init__(self, target: Consumer, owner: "SyncConduitClient") -> None:
+        """Applications use `SyncConduitClient.consume`."""
+        super().__init__(target, owner)
+        self._receiver = Receiver(target, target._fill)
 
     def __iter__(self) -> Iterator[DurableDelivery]:
         return iter(self.receive, None)
@@ -114,7 +124,7 @@ class SyncDurableConsumer(SyncHandle[Consumer]):
         Raises:
             ServiceError: The subscription was deleted, or the stream failed permanently.
         """
-        return receive(self._target, timeout)
+        return self._receiver.receive(timeout)
 
     def stop(self) -> None:
         """End the iteration, but keep `ack` working until `close`. Any thread or signal handler may call it."""

@@ -4,13 +4,14 @@ import asyncio
 import math
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
-from functools import wraps
+from functools import partial, wraps
 from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
 
-from forebay.client.errors import ClientError
+from forebay.client.errors import ClientError, ClosedError
 from forebay.client.store.worker import is_async
 from forebay.client.sync.background import LOOP, SyncClient
 from forebay.runtime.arguments import Seconds, as_seconds
+from forebay.util.cancellation import detach
 
 A = TypeVar("A")
 T = TypeVar("T")
@@ -95,18 +96,37 @@ def awaitable(method: Callable[P, T]) -> Callable[P, Awaitable[T]]:
     return call
 
 
-def receive(items: AsyncIterator[T], timeout: Seconds | None) -> T | None:
-    """Return the next item of a stream, or None after the timeout or at its end."""
-    seconds = math.inf if timeout is None else as_seconds("timeout", timeout, -math.inf)
+class Receiver(Generic[T]):
+    """Reads a stream one response ahead, so that a call without any time to wait finds what has arrived."""
 
-    async def next_item() -> T | None:
+    def __init__(self, items: AsyncIterator[T], fill: Callable[[], Awaitable[None]]) -> None:
+        """Call it on the loop. `fill` waits until `items` has one, and does not take it."""
+        self._items = items
+        self._fill = fill
+        self._filling: asyncio.Future[None] | None = detach(fill())
+
+    def receive(self, timeout: Seconds | None) -> T | None:
+        """Return the next item, or None after the timeout or at the end of the stream."""
+        seconds = math.inf if timeout is None else as_seconds("timeout", timeout, -math.inf)
+        return LOOP.run(partial(self._next, None if seconds == math.inf else seconds), None)
+
+    async def _next(self, seconds: float | None) -> T | None:
         try:
-            async with asyncio.timeout(None if seconds == math.inf else seconds):
-                return await anext(items, None)
-        except TimeoutError:
+            async with asyncio.timeout(seconds):
+                await self._until_filled()
+                item = await anext(self._items, None)
+        except (TimeoutError, ClosedError):
             return None
+        self._filling = self._filling or detach(self._fill())
+        return item
 
-    return LOOP.run(next_item, None)
+    async def _until_filled(self) -> None:
+        if filling := self._filling:
+            if not filling.done():
+                await asyncio.wait([filling])
+            if filling is self._filling:
+                self._filling = None
+            filling.result()
 
 
 def refuse_async(name: str, function: Callable[..., object] | None) -> None:
