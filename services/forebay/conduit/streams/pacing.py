@@ -7,16 +7,16 @@ from math import inf
 from forebay.conduit.streams.subscriber_queue import GuardedQueue, SubscriberQueue
 from forebay.protocols.conduit.node import Node
 
-POLL_SECONDS = 0.001
+PAUSE_SECONDS = 0.001
+"""About the time of a separate request. A longer wait would let a slow subscriber set the publisher's pace."""
 
 
 async def until_room(node: Node, rid: int, samples: int) -> float:
-    """Wait for one read of each queue that keeps up but cannot spare `samples`. Return how many all can spare."""
+    """Pause once if a queue that keeps up cannot spare `samples`. Return how many all can spare."""
     node.deliver_locally(time.monotonic())
     queues = _queues(node, rid)
-    crowded = [(each, each.reads) for each in queues if each.samples and each.spare < samples]
-    while any(queue.is_keeping_up and queue.reads == reads for queue, reads in crowded):  # noqa: ASYNC110
-        await asyncio.sleep(POLL_SECONDS)
+    if any(each.samples and each.is_keeping_up and each.spare < samples for each in queues):
+        await asyncio.sleep(PAUSE_SECONDS)
     return min((each.spare for each in queues if each.is_keeping_up), default=inf)
 
 

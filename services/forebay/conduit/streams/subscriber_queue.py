@@ -64,8 +64,6 @@ class SubscriberQueue(BufferedHandler):
         """Number of queued samples."""
         self.taken = 0
         """Number of samples taken so far, including the dropped ones."""
-        self.reads = 0
-        """Number of calls of `drain`."""
         self._limit = limit
         self._burst = burst
         self._now = now
@@ -91,7 +89,7 @@ class SubscriberQueue(BufferedHandler):
     @property
     def is_keeping_up(self) -> bool:
         """Whether waiting for its stream would prevent an overflow."""
-        if self.overrun or self._slow is Slow.HOLD:
+        if self.overrun or self.missed or self._slow is Slow.HOLD:
             return False
         return not self.samples or self._now() - self._unread_since < READ_SECONDS
 
@@ -132,7 +130,6 @@ class SubscriberQueue(BufferedHandler):
     def drain(self, samples: int, nbytes: int) -> list[Delivery]:
         """Remove the oldest deliveries, up to about `samples` and `nbytes`, but at least one sample."""
         taken: list[Delivery] = []
-        self.reads += 1
         self._unread_since = self._now()
         while self._waiting and samples > 0 and nbytes > 0:
             if taken and len(self._waiting[0].payloads[0]) > nbytes:
