@@ -24,6 +24,8 @@ MAX_UNSENT_OUTCOMES = 4096
 """Number of unsent results at which the stream stops reading requests."""
 BATCHES_PER_TURN = 256
 """Batches of one request after which other work gets a turn."""
+BATCHES_PER_BURST = 16
+"""Batches of shared requests that go to the peers at once. The queues of their subscribers may be small."""
 
 
 class PublishStream:
@@ -40,6 +42,9 @@ class PublishStream:
         self._working: asyncio.Task[None] | None = None
         self._wants_heartbeats = False
         self._is_publishing = False
+        self._shared_batches = 0
+        self._is_pausing = False
+        """Outcomes wait meanwhile, because callers that get them one by one would stop sharing requests."""
         self._drained: pb.DrainPublisherResponse | None = None
         """The confirmation for the next response, which counts from `_drained_position`."""
         self._drained_position = 0
@@ -68,8 +73,9 @@ class PublishStream:
         self._publisher.on_loss = self._changed.set
         try:
             while not working.done() or self._outcomes:
-                results, lost = self._outcomes.take(), self._publisher.handle.lost
-                if results or lost > self._lost:
+                lost = self._publisher.handle.lost
+                if not self._is_pausing and (self._outcomes or lost > self._lost):
+                    results = self._outcomes.take()
                     self._lost = lost
                     self._room.set()
                     for part in self._responses(results, lost):
@@ -102,6 +108,8 @@ class PublishStream:
         position = None
         room = 0 if request.more else inf
         for number, batch in enumerate(chain([request], request.more), 1):
+            if request.more:
+                await self._limit_burst()
             if len(batch.samples) > room:
                 room = await self._until_room(len(batch.samples))
             room -= len(batch.samples)
@@ -118,6 +126,16 @@ class PublishStream:
                 await asyncio.sleep(0)
         if position is not None:
             await self._confirm(self._drained_position if self._drained else position)
+
+    async def _limit_burst(self) -> None:
+        self._shared_batches += 1
+        if self._shared_batches % BATCHES_PER_BURST == 0:
+            self._is_pausing = True
+            try:
+                await self._publisher.pause_for_peers()
+            finally:
+                self._is_pausing = False
+                self._changed.set()
 
     async def _until_room(self, samples: int) -> float:
         self._is_publishing = True
