@@ -76,6 +76,11 @@ class _Buffer:
         self.nbytes -= len(oldest.payloads[0])
         return oldest
 
+    def discard(self) -> None:
+        """Free the kept samples. The schedule can refer to an ended buffer for a whole period."""
+        self.kept.clear()
+        self.nbytes = 0
+
 
 class DeviceBuffers:
     """The buffers of all devices. Each has the limits that it would have on its device, and ends with the session."""
@@ -111,7 +116,8 @@ class DeviceBuffers:
 
     def remove_peer(self, peer: Peer) -> None:
         """Discard a peer's buffers."""
-        self._buffers.pop(peer, None)
+        for buffer in self._buffers.pop(peer, {}).values():
+            buffer.discard()
 
     def due(self) -> float:
         """Return the time at which `housekeep` next has work."""
@@ -132,8 +138,8 @@ class DeviceBuffers:
         return self._buffers.get(peer, {}).get(rid)
 
     def _declared(self, peer: Peer, device: Device, declaration: Declaration, now: float) -> Declaration:
-        if isinstance(declaration, (SubscriberDeclaration, ForgetSubscriber)):
-            self._buffers.get(peer, {}).pop(declaration.rid, None)
+        if isinstance(declaration, (SubscriberDeclaration, ForgetSubscriber)) and self._find(peer, declaration.rid):
+            self._buffers[peer].pop(declaration.rid).discard()
         if not isinstance(declaration, SubscriberDeclaration) or declaration.mode == SubscriptionMode.PUSH:
             return declaration
         rid, mode, uri = declaration.rid, declaration.mode, self._own.uri(declaration.rid)

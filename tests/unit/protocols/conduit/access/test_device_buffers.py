@@ -146,3 +146,18 @@ def test_history_does_not_take_a_forbidden_sample(durability, mode):
     scene.plant.settle()
     assert [scene.oven.node.publisher(scene.forbidden).taken_from(each) for each in (0, 1)] == [0, 0]
     assert scene.hub.received == ({} if mode is SubscriptionMode.PULL else {ALLOWED: [b"180"]})
+
+
+@pytest.mark.parametrize("end", ["session", "subscription"])
+def test_buffer_that_has_ended_frees_its_samples_before_its_window_opens(end):
+    scene = Scene(SubscriptionMode.PERIODIC_PUSH, period=Period(600_000, 600_000, 100))
+    scene.write(b"180")
+    buffers = scene.hub.node.declarations._device_buffers
+    [(_, _, buffer)] = buffers._schedule
+    assert buffer.kept
+    if end == "session":
+        buffers.remove_peer(buffer.peer)
+    else:
+        scene.hub.call("forget_subscriber", scene.subscriber)
+    scene.plant.settle()
+    assert not buffer.kept
