@@ -75,7 +75,8 @@ def test_guide_shows_the_code_of_the_example():
     assert [block for block in blocks if block not in code] == []
 
 
-def test_tests_of_the_example_pass(directory):
+def test_tests_of_the_example_pass(directory, monkeypatch):
+    monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)  # It can name options that only this suite has.
     result = subprocess.run([sys.executable, "-m", "pytest", "-q"], cwd=directory, capture_output=True, text=True)
     assert "2 passed" in result.stdout, result.stdout
     assert result.returncode == 0
