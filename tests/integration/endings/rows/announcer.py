@@ -1,6 +1,7 @@
 """The Announcer's senders. Each call returns with its answer, so they buffer nothing."""
 
 from forebay.client import AnnouncerClient
+from forebay.client.sync import SyncAnnouncerClient
 from forebay.pb.announcer.v1 import announcer_pb2 as pb
 from integration.endings.command_row import CommandRow
 from integration.endings.program import Ending
@@ -35,6 +36,19 @@ class Announces(AnnouncerRow):
             await run.end()
 
 
+class BlockingAnnounces(Announces):
+    covers = ("sync.announcer.SyncAnnouncerClient",)
+    usual = ()
+
+    @staticmethod
+    def program(run):
+        peer = {"peer_id": b"p" * 20, "port": 6881, "left": 0}
+        with SyncAnnouncerClient(run.address) as client:
+            client.announce([pb.ClientAnnounce(info_hash=info_hash(item), **peer) for item in run.items])
+            run.journal.note("sent", *run.items)
+            run.end_blocking()
+
+
 class AnnounceCommand(CommandRow, AnnouncerRow):
     covers = ("announcer announce",)
     endings = (Ending.RETURN,)
@@ -45,5 +59,5 @@ class AnnounceCommand(CommandRow, AnnouncerRow):
         return [info_hash(run.items[0]).hex(), "--left", 0]
 
 
-ROWS = [Announces, AnnounceCommand]
+ROWS = [Announces, BlockingAnnounces, AnnounceCommand]
 EXEMPT = {"it holds no announces": tuple(f"announcer {name}" for name in ("scrape", "forwarders", "queue", "swarms"))}

@@ -5,6 +5,7 @@ import re
 
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.client.conduitservice import ConduitClient
+from forebay.client.sync import SyncConduitClient
 from forebay.protocols.conduit.unmatched import UNREAD
 from integration.endings.command_row import CommandRow
 from integration.endings.program import Ending
@@ -97,6 +98,19 @@ class ClosedMergingPublisher(Publisher):
     merge = closes = True
 
 
+class BlockingPublisher(Publisher):
+    covers = tuple(f"sync.conduit.Sync{name}" for name in ("ConduitClient", "Attachment", "Publisher"))
+
+    @staticmethod
+    def program(run):
+        with SyncConduitClient(run.address) as client, client.attach() as attachment:
+            publisher = attachment.publisher(URI)
+            for item in run.items:
+                publisher.deliver([item.ljust(PADDED_BYTES)])
+                run.journal.note("sent", item)
+            run.end_blocking()
+
+
 class StoringPublisher(Publisher):
     endings = may_repeat = (Ending.SERVICE_RESTART,)
     is_durable = True
@@ -159,6 +173,19 @@ class Subscriber(Receiver):
             await run.end()
 
 
+class BlockingSubscriber(Subscriber):
+    covers = ("sync.conduit.SyncSubscription",)
+
+    @staticmethod
+    def program(run):
+        with SyncConduitClient(run.address) as client, client.attach() as attachment:
+            subscription = attachment.subscribe(URI)
+            run.mark("ready")
+            run.journal.note("handled", *subscription.receive().samples)
+            asyncio.run(eventually(lambda: run.has_reached("fed")))
+            run.end_blocking()
+
+
 class Consumer(Receiver):
     covers = ("conduitservice.consumer.Consumer",)
     is_durable = True
@@ -178,6 +205,19 @@ class Consumer(Receiver):
             await run.receive()
             consumer.stop()
             await consuming
+
+
+class BlockingConsumer(Consumer):
+    covers = ("sync.conduit.SyncDurableConsumer",)
+
+    @staticmethod
+    def program(run):
+        with SyncConduitClient(run.address) as client, client.consume("orders") as consumer:
+            run.mark("ready")
+            delivery = consumer.receive()
+            run.journal.note("handled", *delivery.samples)
+            run.end_blocking()
+            consumer.ack(delivery)
 
 
 class PublishCommand(CommandRow, Publisher):
@@ -215,11 +255,14 @@ class SubscribeCommand(CommandRow, Receiver):
 ROWS = [
     Publisher,
     ClosedMergingPublisher,
+    BlockingPublisher,
     StoringPublisher,
     EmbeddedPublisher,
     EmbeddedCallback,
     Subscriber,
+    BlockingSubscriber,
     Consumer,
+    BlockingConsumer,
     PublishCommand,
     SubscribeCommand,
 ]
@@ -230,6 +273,8 @@ EXEMPT = {
         "conduit peers",
         "conduit query",
         "conduit subscriptions",
+        "sync.conduit.SyncResponder",
     ),
+    "It is a part of SyncConduitClient.": ("sync.conduit._OwningClient",),
     "It needs zenoh; tests/integration/client/bridge stops it with samples in flight.": ("conduit bridge",),
 }

@@ -3,6 +3,7 @@
 import asyncio
 
 from forebay.client.router import Crashed, Process
+from forebay.client.sync import SyncProcess
 from integration.endings.command_row import CommandRow
 from integration.endings.program import Ending
 from integration.endings.row import Row
@@ -142,6 +143,34 @@ class PoolWorker(Receiver):
     count = 50
 
 
+class SyncSender(RouterRow):
+    covers = ("sync.router.SyncProcess", "sync.router.SyncThread")
+
+    @staticmethod
+    def program(run):
+        def report(thread, event):
+            if not isinstance(event, Crashed):
+                run.journal.note("reported", items[event.original_marker])
+
+        items = {}
+        with SyncProcess(run.address, "shop") as process:
+            thread = process.thread("shop", on_event=report)
+            for item in run.items:
+                items[thread.send("worker", "job", item)] = item
+            run.journal.note("sent", *run.items)
+            run.end_blocking()
+
+
+class SyncReceiver(Receiver):
+    usual = (Ending.SIGTERM,)
+
+    @staticmethod
+    def program(run):
+        with SyncProcess(run.address, "billing") as process:
+            process.thread("billing", lambda _, message: run.journal.handle_blocking(message.body))
+            run.receive_blocking()
+
+
 class SendCommand(CommandRow, RouterRow):
     covers = ("router send",)
     count = 1
@@ -159,7 +188,24 @@ class SendCommand(CommandRow, RouterRow):
         return [holder.name, "job", run.items[0].decode(), "--handled", "2m", "--from", "shop"]
 
 
-ROWS = [Sender, PoolProducer, Caller, Pipeline, Receiver, BlockingReceiver, PoolWorker, SendCommand]
+ROWS = [
+    Sender,
+    PoolProducer,
+    Caller,
+    Pipeline,
+    Receiver,
+    BlockingReceiver,
+    PoolWorker,
+    SyncSender,
+    SyncReceiver,
+    SendCommand,
+]
 EXEMPT = {
     "it only observes": ("router.router_client.RouterClient", "router threads", "router alarms", "router trace"),
+    "it is a part of the blocking clients": (
+        "sync.callback_thread.CallbackThread",
+        "sync.router._BackgroundProcess",
+        "sync.router._ProcessOpener",
+        "sync.wrapping.SyncHandle",
+    ),
 }
