@@ -175,7 +175,7 @@ async def test_status_finds_the_services_of_a_data_directory_a_manifest_or_the_d
     elsewhere = {"FOREBAY_STORE": f"127.0.0.1:{free_port()}"}
     for result in (
         await forebay("status", "--data", directory / "data", "-o", "json", **elsewhere),
-        await forebay("status", "-f", directory / "store.yaml", "-o", "json", **elsewhere),
+        await forebay("status", "-f", directory / "manifests.yaml", "-o", "json", **elsewhere),
         await forebay("status", "--data", tmp_path, "-o", "json"),
     ):
         [row] = result.json()
