@@ -1,7 +1,8 @@
-"""Consecutive SUBSCRIBE or UNSUBSCRIBE packets of a persistent session share one write."""
+"""Consecutive SUBSCRIBE or UNSUBSCRIBE packets of a persistent session share one commit."""
 
 from unittest.mock import patch
 
+from forebay.store.mqtt.backlogs.dispatcher import Dispatcher
 from forebay.store.mqtt.wire.fields import string
 from forebay.store.mqtt.wire.packets import RETAIN, SUBACK, SUBSCRIBE, UNSUBACK, UNSUBSCRIBE
 from unit.store.mqtt.peers import FIRST, QOS_1, connect
@@ -9,17 +10,17 @@ from unit.store.mqtt.peers import FIRST, QOS_1, connect
 NUMBERS = range(1, 51)
 
 
-async def test_packets_share_a_write_and_are_durable_when_answered(core):
+async def test_packets_share_a_commit_and_are_durable_when_answered(core):
     device = await connect(core)
-    table = core.mqtt.context.table
-    with patch.object(table, "_write", wraps=table._write) as write:
+    # The table also writes in the background, as often as the disk's speed allows. Only a commit makes a packet wait.
+    with patch.object(Dispatcher, "commit", autospec=True, side_effect=Dispatcher.commit) as commit:
         for number in NUMBERS:
             device.send(SUBSCRIBE, number.to_bytes(2) + string(f"t/{number}") + b"\1")
         assert [await device.receive() for _ in NUMBERS] == [(SUBACK, each.to_bytes(2) + b"\1") for each in NUMBERS]
         for number in NUMBERS[:20]:
             device.send(UNSUBSCRIBE, number.to_bytes(2) + string(f"t/{number}"))
         assert [await device.receive() for _ in range(20)] == [(UNSUBACK, each.to_bytes(2)) for each in NUMBERS[:20]]
-    assert write.call_count < 10
+    assert commit.call_count <= 4
     await core.restart(clean=False)
     assert core.mqtt.sessions.subscriptions.count == 30
 
