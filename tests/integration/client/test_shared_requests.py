@@ -16,6 +16,7 @@ from forebay.testing.manifests import resource
 from integration.cancellation.rows import router
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
+from support.common.processes import start_fork_server
 from support.outfeed.articles import compose_article
 
 pytestmark = pytest.mark.quick
@@ -33,6 +34,7 @@ MANIFESTS = [
 def services(request, tmp_path_factory):
     release = request.param
     code = extract(release, tmp_path_factory.mktemp("code") / "release", "services") if release else CHECKOUT
+    start_fork_server()  # Otherwise it could load the release's code, and give that to the tests of other files.
     with patch.dict(os.environ, PYTHONPATH=str(code / "services")), TemporaryServices(*MANIFESTS) as running:
         running.is_current = not release
         yield running

@@ -113,7 +113,7 @@ class Forked(Running):
         # multiprocessing has no parameter for the server.
         with _forking:
             if server is None:
-                _start_fork_server()
+                start_fork_server()
             default = forkserver.connect_to_new_process
             forkserver.connect_to_new_process = server.connect_to_new_process if server else default
             try:
@@ -133,7 +133,7 @@ class Forked(Running):
 
 
 @cache
-def _start_fork_server() -> None:
+def start_fork_server() -> None:
     """Start the default server with the tests on its path. Older Pythons do not give it that of this process."""
     forkserver.set_forkserver_preload(PRELOADED)
     path = os.environ.get("PYTHONPATH")
