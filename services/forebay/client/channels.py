@@ -10,6 +10,7 @@ from grpc.aio import AioRpcError, Channel
 
 from forebay.client.clean_exit import prevent_hang_at_exit
 from forebay.client.failures import explain
+from forebay.client.poller_log import hide_harmless_poller_errors
 from forebay.client.urls import Destination, is_tls_url, parse_destination
 from forebay.runtime import AddressError, CertificateDirectory, ChannelSettings, ClientChannel, parse_address
 from forebay.runtime.arguments import Directory, as_tls_directory
@@ -75,6 +76,7 @@ def open_channel(
     """
     target, name = parse_target(address)
     prevent_hang_at_exit()
+    hide_harmless_poller_errors()
     directory = as_tls_directory(tls)
     settings = FastReconnectSettings(server_name=name, receive_limit=limit, send_limit=limit)
     load = AuthorityDirectory if AUTHORIZATION in dict(metadata) else CertificateDirectory
