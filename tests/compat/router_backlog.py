@@ -14,10 +14,13 @@ BROADCASTS = [b"frame %d" % number for number in range(20)]
 
 
 async def join_viewers(process: Process, inbox: Inbox) -> None:
-    """Start the slow thread. Its identity is fixed, which fakes a process that outlives the Router's upgrade."""
+    """Start the slow thread, faking a process that outlives the Router's upgrade.
+
+    Such a thread keeps its identity, and is a member before it registers: its backlog can arrive with the answer.
+    """
+    process.join("slow", "viewers", "")
     with patch("secrets.randbits", return_value=0xABCDEF):
-        thread = await process.thread("slow", inbox, queue=QueueLimits(group_messages=4))
-    thread.join("viewers")
+        await process.thread("slow", inbox, queue=QueueLimits(group_messages=4))
 
 
 async def record_router_backlog(directory: Path, target: Path) -> None:

@@ -15,6 +15,12 @@ async def test_returning_thread_receives_its_backlog_in_order(release, tmp_path)
     async def has_found_backlog():
         return (await router.view()).spilled_octets
 
+    async def start_late(*args, **kwargs):
+        # On a busy machine, the backlog arrives before the caller of `thread` runs again.
+        thread = await start(*args, **kwargs)
+        await inbox.wait_for_messages(1)
+        return thread
+
     inbox = Inbox()
     async with new_valkey() as valkey:
         facts = extract(release, "router-backlog", valkey.directory)
@@ -25,6 +31,7 @@ async def test_returning_thread_receives_its_backlog_in_order(release, tmp_path)
         try:
             await eventually(has_found_backlog)
             async with router.process("viewer") as viewer:
+                start, viewer.thread = viewer.thread, start_late
                 await join_viewers(viewer, inbox)
                 await inbox.wait_for_messages(facts["waiting"])
         finally:

@@ -34,7 +34,12 @@ class Inbox:
 
     async def wait_for_messages(self, count):
         """Wait until that many messages have been handled."""
-        await eventually(lambda: len(self.messages) >= count)
+
+        def has_enough():
+            assert len(self.messages) >= count, f"the handler has received {len(self.messages)} of {count} messages"
+            return True
+
+        await eventually(has_enough)
         return self.messages
 
     async def wait_for_events(self, kind, count=1):
