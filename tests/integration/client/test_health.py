@@ -98,3 +98,31 @@ async def test_timeout_around_ended_disturbs_no_other_waiter(tmp_path):
             await asyncio.wait_for(thread.ended, 0)
         await thread.end()
         assert await waiters == [None, None]
+
+
+async def test_overlapping_health_checks_do_not_report_an_end(tmp_path):
+    async with router.world(tmp_path) as world:
+        thread = await world.process.thread("billing")
+        ended, calls = thread.ended, []
+        ended.add_done_callback(calls.append)
+        patient_check = asyncio.create_task(asyncio.wait_for(thread.ended, 3600))
+        supervisor = asyncio.create_task(asyncio.wait([thread.ended]))
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(thread.ended, 0.001)
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(asyncio.gather(thread.ended), 0.001)
+        assert (calls, ended.done(), patient_check.done(), supervisor.done()) == ([], False, False, False)
+        await thread.end()
+        assert await patient_check is None
+        assert await supervisor == ({thread.ended}, set())
+        assert await asyncio.wait_for(thread.ended, 0) is None
+
+
+async def test_cancelling_ended_itself_does_not_end_a_thread(tmp_path):
+    async with router.world(tmp_path) as world:
+        thread = await world.process.thread("billing")
+        _, pending = await asyncio.wait([thread.ended], timeout=0)
+        for each in pending:
+            each.cancel()
+        await asyncio.gather(*pending, return_exceptions=True)
+        assert not thread.ended.done()
