@@ -1,10 +1,9 @@
 """The encoding of dead letters."""
 
-import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from forebay.spill import DeadLetter, SpillAnswerError
+from forebay.spill import DeadLetter
 from forebay.spill.spool.dead_letters import decode
 
 
@@ -24,6 +23,5 @@ def test_dead_letter_attempt_count_is_capped_at_65535() -> None:
     assert decode(b"1-0", DeadLetter(b"x", "", 10**6, 2).encode()).tries == 65535
 
 
-def test_decoding_a_truncated_dead_letter_raises() -> None:
-    with pytest.raises(SpillAnswerError, match="too few"):
-        decode(b"1-0", b"short")
+def test_truncated_dead_letter_keeps_its_id_and_names_the_damage() -> None:
+    assert decode(b"1-0", b"short") == DeadLetter(b"", "damaged: 5 bytes are too few for a dead letter", 0, 0, b"1-0")

@@ -27,7 +27,6 @@ from forebay.spill import (
     Entry,
     Kind,
     LeaseLostError,
-    SpillAnswerError,
     SpillError,
     SpillFullError,
     SpillUnavailableError,
@@ -127,13 +126,7 @@ class SpoolInventory:
 
 
 def _token(kind: Kind, entry: Entry) -> Token | None:
-    if kind is not Kind.DEAD:
-        return read_token(entry.data)
-    try:
-        return read_token(decode_letter(*entry).data)
-    except SpillAnswerError as error:
-        log.error("skipping an unreadable dead letter", reason=str(error))
-        return None
+    return read_token(decode_letter(*entry).data if kind is Kind.DEAD else entry.data)
 
 
 class SpoolSupervisor:

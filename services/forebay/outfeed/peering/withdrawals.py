@@ -19,7 +19,7 @@ from forebay.outfeed.peering.peer_counters import PeerCounters
 from forebay.outfeed.peering.peer_queue import PeerQueue, extract
 from forebay.outfeed.sending.feed import Bodies
 from forebay.outfeed.token import Token, read_token
-from forebay.spill import Kind, SpillAnswerError
+from forebay.spill import Kind
 
 PAGE = 1000
 
@@ -97,26 +97,17 @@ class Withdrawals:
 
     async def delete_dead_letters(self) -> None:
         """Delete the dead letters of withdrawn articles. Raises `SpillError`."""
+        spool = self._feed.backlog.spool
         async with self._sweeping:
             sought = set(self._maybe_dead)
-            try:
-                await self._delete(sought)
-            except SpillAnswerError:
-                # A damaged dead letter would fail every attempt. An audit skips it, and deletes the withdrawn ones.
-                self._feed.backlog.needs_audit = True
-                self._count(Kind.BACKLOG, sought)
-                raise
+            after = None
+            while sought and (letters := await spool.dead_letters(PAGE, after)):
+                after = letters[-1].id
+                seqs = {letter.id: token.seq for letter in letters if (token := read_token(letter.data))}
+                if found := {letter_id: seq for letter_id, seq in seqs.items() if seq in sought}:
+                    await spool.discard_dead_letters(list(found))
+                    self._count(Kind.DEAD, set(found.values()))
             self._count(Kind.BACKLOG, sought)
-
-    async def _delete(self, sought: set[int]) -> None:
-        spool = self._feed.backlog.spool
-        after = None
-        while sought and (letters := await spool.dead_letters(PAGE, after)):
-            after = letters[-1].id
-            seqs = {letter.id: token.seq for letter in letters if (token := read_token(letter.data))}
-            if found := {letter_id: seq for letter_id, seq in seqs.items() if seq in sought}:
-                await spool.discard_dead_letters(list(found))
-                self._count(Kind.DEAD, set(found.values()))
 
     def _count(self, kind: Kind, seqs: set[int]) -> None:
         if tokens := [token for seq in seqs if (token := self._maybe_dead.pop(seq, None))]:

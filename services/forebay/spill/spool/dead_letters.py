@@ -3,8 +3,6 @@
 from struct import Struct
 from typing import NamedTuple
 
-from forebay.spill.errors import SpillAnswerError
-
 _HEAD = Struct(">QHH")
 MAX_TRIES = 0xFFFF
 MAX_REASON = 1024
@@ -30,11 +28,9 @@ class DeadLetter(NamedTuple):
 
 
 def decode(entry_id: bytes, data: bytes) -> DeadLetter:
-    """Parse an entry of the dead-letter stream. Raises `SpillAnswerError` if it is too short."""
+    """Parse an entry of the dead-letter stream. A damaged one has no data, but can be listed and deleted."""
     if len(data) < _HEAD.size:
-        raise SpillAnswerError(
-            f"dead letter {entry_id.decode()} is damaged: {len(data)} bytes are too few for its header"
-        )
+        return DeadLetter(b"", f"damaged: {len(data)} bytes are too few for a dead letter", 0, 0, entry_id)
     time, tries, length = _HEAD.unpack_from(data)
     end = _HEAD.size + length
     return DeadLetter(data[end:], data[_HEAD.size : end].decode(errors="replace"), tries, time, entry_id)

@@ -6,7 +6,7 @@ from forebay.outfeed.peering import dead_letters
 from forebay.outfeed.peering.dead_letters import DeadLetterFilter
 from forebay.outfeed.sending.feed import Outcome
 from forebay.runtime.errors import InvalidArgumentError, UnavailableError
-from forebay.spill import DeadLetter
+from forebay.spill import DeadLetter, Entry
 from support.common.fake_clock import settle
 from support.common.manifests import peer_options
 from support.outfeed.article_storage import message_id
@@ -33,6 +33,13 @@ def ids(letters):
 async def test_dead_letters_are_listed_oldest_first(peer):
     letters = await dead_letters.page(peer, 9, "")
     assert ids(letters) == ["<one@example.org>", "<two@example.org>", "<three@example.org>"]
+
+
+async def test_damaged_dead_letter_can_be_listed_and_purged(peer):
+    peer.spool.streams.dead.insert(0, Entry(b"0-1", b"short"))
+    assert ids(await dead_letters.page(peer, 2, "")) == ["", "<one@example.org>"]
+    await dead_letters.purge(peer, DeadLetterFilter(reason="damaged"))
+    assert ids(await dead_letters.page(peer, 2, "")) == ["<one@example.org>", "<two@example.org>"]
 
 
 async def test_next_page_starts_after_the_last_dead_letter_of_the_previous_page(peer):

@@ -8,6 +8,7 @@ from structlog.testing import capture_logs
 from forebay.outfeed.peering import dead_letters
 from forebay.outfeed.peering.loss_reporter import REPORT_SECONDS, LossReporter
 from forebay.outfeed.sending.feed import Outcome
+from forebay.spill import Entry, Kind
 from support.outfeed.peerfeed_harness import MIN_DEFERRED_AGE
 
 THREE_ARTICLES = 3500
@@ -159,6 +160,14 @@ def assert_kept(peer, seqs, dead):
 async def test_size_limit_drops_dead_letters_first(failed):
     await configure(failed, max_article_bytes=4500)
     assert_kept(failed, [0, 3, 4, 5], dead=1)
+    assert failed.feed.counters.dropped == {"limit-article-bytes": 2}
+
+
+async def test_damaged_dead_letter_does_not_stop_the_trimming(failed):
+    failed.spool.streams.dead.insert(0, Entry(b"0-1", b"short"))
+    await configure(failed, max_article_bytes=4500)
+    assert failed.backlog.error is None
+    assert failed.spilled(Kind.DEAD) == [3]
     assert failed.feed.counters.dropped == {"limit-article-bytes": 2}
 
 
