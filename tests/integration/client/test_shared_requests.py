@@ -117,6 +117,32 @@ async def test_shared_request_does_not_overflow_a_small_queue_that_is_read(attac
     assert received == SAMPLES[:120]
 
 
+@pytest.mark.parametrize(
+    ("node", "options", "is_spaced"),
+    [
+        ("near", {}, False),
+        ("near", {"slow": Slow.SLOW_HOLD, "queued_samples": 500}, False),
+        ("near", {"queued_samples": 500}, True),
+        ("near", {"slow": Slow.SLOW_DROP}, True),
+        ("far", {}, True),
+    ],
+    ids=["default", "hold", "limited", "drop", "remote"],
+)
+@pytest.mark.parametrize("services", [""], indirect=True, ids=["current"])
+async def test_calls_are_answered_one_by_one_only_if_a_queue_may_overflow(
+    request, services, attachment, node, options, is_spaced
+):
+    uri = f"/spaced/{request.node.callspec.id}"
+    async with ConduitClient.from_secret(services.secret("ConduitNode", node)) as client, client.attach() as receiver:
+        subscription = await receiver.subscribe(uri, **options)
+        publisher = await attachment.publisher(uri)
+        await publisher.deliver([b"first"])
+        with count_calls(publisher, "_settle") as results:
+            await asyncio.gather(*(publisher.publish([sample]) for sample in SAMPLES[:100]))
+        assert await read(subscription, 101) == [b"first", *SAMPLES[:100]]
+    assert (results.call_count >= 99) if is_spaced else (results.call_count < 10)
+
+
 async def test_unreliable_publisher_cannot_deliver(attachment):
     await attachment.subscribe("/lossy")
     publisher = await attachment.publisher("/lossy", reliable=False)

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.protocols.conduit.conduits.waiters import Obstacle, Waiters
 from forebay.protocols.conduit.errors import UnknownPublisherError
+from forebay.protocols.conduit.subscribers import may_overflow
 from forebay.protocols.conduit.transport.notifier import Notifier
 from forebay.spill import Kind
 from forebay.spill.errors import SpillFullError
@@ -94,6 +95,12 @@ class PublisherHandle:
         """Whether its samples go to a single peer and to nobody else."""
         targets = self._runtime.core.declarations.own.targets(self.settings.rid)
         return len(targets.peers) == 1 and not (targets.own or targets.buffered)
+
+    @property
+    def may_overflow(self) -> bool:
+        """Whether a burst could overflow a subscriber's queue. The queues of other nodes have an unknown size."""
+        targets = self._runtime.core.declarations.own.targets(self.settings.rid)
+        return bool(targets.peers or targets.buffered) or may_overflow(targets.own)
 
     def check(self, samples: Sequence[bytes]) -> None:
         """Raise `SampleTooLargeError` if writing the samples would."""

@@ -3,17 +3,13 @@
 from __future__ import annotations
 
 import asyncio
-from itertools import chain
-from math import inf
 from typing import TYPE_CHECKING
 
 from forebay.conduit.errors import stopping, translate_errors
 from forebay.conduit.streams.outcomes import BatchOutcome, OutcomeBuffer
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.protocols.conduit.conduits.discards import Attempt
-from forebay.runtime.grpc.response_size import (
-    split,
-)
+from forebay.runtime.grpc.response_size import split
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, AsyncIterator
@@ -24,8 +20,6 @@ MAX_UNSENT_OUTCOMES = 4096
 """Number of unsent results at which the stream stops reading requests."""
 BATCHES_PER_TURN = 256
 """Batches of one request after which other work gets a turn."""
-BATCHES_PER_BURST = 16
-"""Batches of shared requests that go to the peers at once. The queues of their subscribers may be small."""
 
 
 class PublishStream:
@@ -42,9 +36,6 @@ class PublishStream:
         self._working: asyncio.Task[None] | None = None
         self._wants_heartbeats = False
         self._is_publishing = False
-        self._shared_batches = 0
-        self._is_pausing = False
-        """Outcomes wait meanwhile, because callers that get them one by one would stop sharing requests."""
         self._drained: pb.DrainPublisherResponse | None = None
         """The confirmation for the next response, which counts from `_drained_position`."""
         self._drained_position = 0
@@ -73,13 +64,12 @@ class PublishStream:
         self._publisher.on_loss = self._changed.set
         try:
             while not working.done() or self._outcomes:
-                lost = self._publisher.handle.lost
-                if not self._is_pausing and (self._outcomes or lost > self._lost):
-                    results = self._outcomes.take()
+                results, lost = self._outcomes.take(), self._publisher.handle.lost
+                if results or lost > self._lost:
                     self._lost = lost
-                    self._room.set()
                     for part in self._responses(results, lost):
                         yield part
+                    self._room.set()
                 else:
                     await self._changed.wait()
                     self._changed.clear()
@@ -106,42 +96,27 @@ class PublishStream:
 
     async def _handle(self, request: pb.PublishRequest) -> None:
         position = None
-        room = 0 if request.more else inf
-        for number, batch in enumerate(chain([request], request.more), 1):
-            if request.more:
-                await self._limit_burst()
-            if len(batch.samples) > room:
-                room = await self._until_room(len(batch.samples))
-            room -= len(batch.samples)
+        for number, batch in enumerate((request, *request.more), 1):
+            if number > 1 and self._publisher.handle.may_overflow:
+                # Answering each batch spaces them like separate requests, and lets the subscribers read in between.
+                await self._until_unsent_below(1)
             has_audience = batch.HasField("audience")
             outcome = await self._publish(batch, has_audience=has_audience)
             self._outcomes.add(outcome)
             self._changed.set()
             if has_audience and outcome.accepted and position is None:
                 position = outcome.position
-            while len(self._outcomes) >= MAX_UNSENT_OUTCOMES:
-                self._room.clear()
-                await self._room.wait()
+            if len(self._outcomes) >= MAX_UNSENT_OUTCOMES:
+                await self._until_unsent_below(MAX_UNSENT_OUTCOMES)
             if number % BATCHES_PER_TURN == 0:
                 await asyncio.sleep(0)
         if position is not None:
             await self._confirm(self._drained_position if self._drained else position)
 
-    async def _limit_burst(self) -> None:
-        self._shared_batches += 1
-        if self._shared_batches % BATCHES_PER_BURST == 0:
-            self._is_pausing = True
-            try:
-                await self._publisher.pause_for_peers()
-            finally:
-                self._is_pausing = False
-                self._changed.set()
-
-    async def _until_room(self, samples: int) -> float:
-        self._is_publishing = True
-        room = await self._publisher.until_room(samples)
-        self._is_publishing = False
-        return room
+    async def _until_unsent_below(self, limit: int) -> None:
+        while len(self._outcomes) >= limit:
+            self._room.clear()
+            await self._room.wait()
 
     async def _publish(self, batch: pb.PublishRequest, *, has_audience: bool) -> BatchOutcome:
         # The first request may only name the publisher and have no samples.

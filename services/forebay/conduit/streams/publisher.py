@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 
 from forebay.conduit.streams.attachments import Quota
 from forebay.conduit.streams.outcomes import BatchOutcome
-from forebay.conduit.streams.pacing import until_room
 from forebay.protocols.conduit.audience import NO_AUDIENCE, POLL_INTERVAL, UNRELIABLE
 from forebay.protocols.conduit.conduits.publisher import Congestion
 from forebay.protocols.conduit.errors import ConduitError, SampleTooLargeError, UnknownPublisherError, WindowFullError
@@ -28,8 +27,6 @@ if TYPE_CHECKING:
 
 MAX_SAMPLES = 65_536
 """Maximum samples per batch."""
-ACKNOWLEDGEMENT_SECONDS = 0.004
-"""Longest wait for peers within a shared request. Distant or slow ones must not set the publisher's pace."""
 
 
 class Publisher:
@@ -82,17 +79,6 @@ class Publisher:
             audience = self._runtime.audience(self.handle.number)
             problem = audience.obstacle(durable=durable, skip_suspended=skip_suspended)
         return BatchOutcome(refused=samples, reason=NO_AUDIENCE, problem=problem) if problem else None
-
-    async def until_room(self, samples: int) -> float:
-        """Let the local subscribers make room for a batch, and return for how many samples they have it."""
-        return await until_room(self._runtime.core, self.handle.settings.rid, samples) if self.handle.exists else inf
-
-    async def pause_for_peers(self) -> None:
-        """Wait briefly until the peers have the samples so far, so that their subscribers can read before the next."""
-        if self.handle.exists and (receipt := self.handle.receipt()).connected_obstacle():
-            with suppress(TimeoutError, UnknownPublisherError):
-                async with asyncio.timeout(ACKNOWLEDGEMENT_SECONDS):
-                    await self._until_clear(receipt.connected_obstacle)
 
     async def taken_now(self, position: int) -> int:
         """Return how many samples from `position` are delivered, or 0 if `outcome` would wait or skip a peer."""

@@ -22,8 +22,6 @@ BURST_SAMPLES = 131_072
 """Samples by which a default queue may exceed its limit: the largest batch, and the largest window of a peer."""
 STALL_SECONDS = 1.0
 """Once its stream has read nothing for this long, a queue takes only as many further samples as its limit."""
-READ_SECONDS = 0.1
-"""A stream that has read within this time is expected to read again, so a shared request may wait for it."""
 
 
 class Slow(Enum):
@@ -85,18 +83,6 @@ class SubscriberQueue(BufferedHandler):
     def has_ended(self) -> bool:
         """Whether the queue takes nothing more."""
         return self.overrun
-
-    @property
-    def is_keeping_up(self) -> bool:
-        """Whether waiting for its stream would prevent an overflow."""
-        if self.overrun or self.missed or self._slow is Slow.HOLD:
-            return False
-        return not self.samples or self._now() - self._unread_since < READ_SECONDS
-
-    @property
-    def spare(self) -> int:
-        """The number of samples that it can take and still have room for half of its limit."""
-        return self._room() - self._limit // 2
 
     def capacity(self, payloads: list[bytes]) -> int:
         """Return how many leading samples fit. A queue that has ended limits nobody."""
@@ -215,26 +201,26 @@ class GuardedQueue(BufferedHandler):
     """A subscriber's queue that takes samples only while `admits` returns True."""
 
     def __init__(self, queue: SubscriberQueue, admits: Callable[[], bool]) -> None:
-        self.queue = queue
+        self._queue = queue
         self._admits = admits
 
     @property
     def may_overflow(self) -> bool:
         """See `SubscriberQueue.may_overflow`."""
-        return self.queue.may_overflow
+        return self._queue.may_overflow
 
     @property
     def has_ended(self) -> bool:
         """See `SubscriberQueue.has_ended`."""
-        return self.queue.has_ended
+        return self._queue.has_ended
 
     def capacity(self, payloads: list[bytes]) -> int:
         """See `SubscriberQueue.capacity`."""
-        return self.queue.capacity(payloads) if self._admits() else 0
+        return self._queue.capacity(payloads) if self._admits() else 0
 
     def __call__(self, delivery: Delivery) -> int:
         """See `SubscriberQueue.put`."""
-        return self.queue.put(delivery) if self._admits() else 0
+        return self._queue.put(delivery) if self._admits() else 0
 
 
 def _fitting(payloads: list[bytes], samples: int, nbytes: int) -> int:
