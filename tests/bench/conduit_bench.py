@@ -20,11 +20,12 @@ import asyncio
 import os
 import statistics
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 from functools import partial
 from typing import Any
 
-from bench.common import MIB, cost, in_turns, ratio_line
+from bench.common import MIB, cost, in_turns, ratio_line, scratch_directory
+from bench.conduit_grpc_bench import ServedNode
 from bench.programs import Program, program
 from support.common.environment import SCALE
 from support.common.ports import free_port
@@ -48,6 +49,7 @@ GOAL_IDLE = 0.25
 GOAL_IDENTITIES = 0.9
 """Fraction of the rate with a shared key."""
 FEW_DEVICES = 20
+IDLE_SECONDS = 10.0
 
 OpenRoute = Callable[[int], Any]
 """An asynchronous context manager that turns the reader's port into a route to it."""
@@ -137,10 +139,9 @@ async def round_trip(side: str) -> tuple[float, float]:
 class Bench:
     """The rows and their settings."""
 
-    def __init__(self, rounds: int, samples: int, devices: int, host: str) -> None:
+    def __init__(self, rounds: int, samples: int, devices: int) -> None:
         self.rounds = rounds
         self.devices = devices
-        self.host = host
         self.samples = samples
         self.rows: dict[str, Callable[[], Awaitable[None]]] = {
             "memory": self.memory,
@@ -169,18 +170,28 @@ class Bench:
         )
 
     async def fleet(self) -> None:
-        """Print the CPU time and memory of a node with many idle devices."""
-        port = free_port()
+        """Print the CPU time and memory of a ConduitNode with many idle devices. It sets only `limits.peers`."""
         start = partial(program, "bench.conduit_fleet")
-        async with start("gateway", port, self.devices, self.host) as node:
-            await node.read_report()
-            async with start("devices", port, self.devices, self.host) as devices:
-                found, _ = await asyncio.gather(node.read_report(), devices.read_report())
-                used = cost(node.process.pid).rss / MIB
-        good = found["idle"] < GOAL_IDLE and found["peers"] == self.devices
+        with scratch_directory() as directory:
+            node = ServedNode(directory)
+            node.spec = {"limits": {"peers": self.devices}}
+            async with AsyncExitStack() as stack:
+                await node.start()
+                stack.push_async_callback(node.kill)
+                application = await stack.enter_async_context(start("application", node.address, self.devices))
+                await application.read_report()
+                devices = await stack.enter_async_context(start("devices", node.locator, self.devices))
+                await devices.read_report()
+                joined = cost(node.pid)
+                await asyncio.sleep(IDLE_SECONDS)
+                used = cost(node.pid) - joined
+                client = await stack.enter_async_context(node.client())
+                peers = len((await client.node()).peers)
+        idle = used.cpu / IDLE_SECONDS
+        good = idle < GOAL_IDLE and peers == self.devices
         print(
-            f"fleet ours={found['idle']:.1%} of a core with {found['peers']:,} idle devices, {used:.0f} MiB, "
-            f"{found['joining'] * 1000:.1f} ms of CPU per connection goal={GOAL_IDLE:.0%} {goal_status(good)}",
+            f"fleet ours={idle:.1%} of a core with {peers:,} idle devices, {used.rss / MIB:.0f} MiB "
+            f"goal={GOAL_IDLE:.0%} {goal_status(good)}",
             flush=True,
         )
 
@@ -257,9 +268,8 @@ async def main() -> None:
     parser.add_argument("--samples", type=int, default=400_000 * SCALE)
     parser.add_argument("--rows", nargs="*", default=[])
     parser.add_argument("--devices", type=int, default=2000, help="size of the fleet")
-    parser.add_argument("--host", default="127.0.0.1", help="its gateway's address; 0.0.0.0 costs more per datagram")
     options = parser.parse_args()
-    bench = Bench(options.rounds, options.samples, options.devices, options.host)
+    bench = Bench(options.rounds, options.samples, options.devices)
     for name in options.rows or bench.rows:
         print(f"{name}: load average {os.getloadavg()[0]:.1f}", flush=True)
         await bench.rows[name]()

@@ -1,47 +1,42 @@
-"""A gateway and a fleet of idle devices, each with its own command URI: each of the two is a process of its own.
+"""A fleet of idle devices, each with its own command URI, and the gRPC application of their ConduitNode.
 
-    python -m bench.conduit_fleet {gateway,devices} PORT DEVICES HOST
+    python -m bench.conduit_fleet {application,devices} ADDRESS DEVICES
 
-Every device is a whole node with default settings. It subscribes to its commands and publishes one reading. The gateway
-listens on HOST, sends each device a command, and then measures its own CPU time while nothing but keepalives flow.
+Every device is a whole node with default settings. It subscribes to its commands and publishes one reading. The
+application answers that with a command, after which nothing but keepalives flow.
 """
 
 import asyncio
 import resource
 import sys
-import time
 from contextlib import AsyncExitStack
 
 import uvloop
 
 from bench.programs import report, wait_for_resume
 from forebay.client.conduit import ConduitNodeSettings, Node
+from forebay.client.conduitservice import ConduitClient
 
-IDLE_SECONDS = 10.0
 JOINING = 16
 """Devices that connect at the same time."""
 
 
-async def gateway(port: int, count: int, host: str) -> None:
-    async with Node(ConduitNodeSettings(listen=f"udp/{host}:{port}", max_peers=count)) as node:
-        publishers = [node.publisher(f"/commands/device-{number}") for number in range(count)]
-        readings, began, joined = node.subscribe("/readings/**"), time.process_time(), 0
+async def application(address: str, count: int) -> None:
+    async with ConduitClient.connect(address) as client, client.attach("fleet") as attachment:
+        publishers = [await attachment.publisher(f"/commands/device-{number}") for number in range(count)]
+        readings = await attachment.subscribe("/readings/**")
         report(ready=True)
-        async for delivery in readings:
-            await publishers[int(delivery.payloads[0])].write([b"start"])
-            if (joined := joined + 1) == count:
-                break
-        await node.drained()
-        before, since = time.process_time(), time.monotonic()
-        await asyncio.sleep(IDLE_SECONDS)
-        idle = (time.process_time() - before) / (time.monotonic() - since)
-        report(peers=len(node.peers), idle=idle, joining=(before - began) / count)
+        joined = 0
+        while joined < count:
+            for reading in (await anext(readings)).samples:
+                await publishers[int(reading)].publish([b"start"])
+                joined += 1
         await wait_for_resume()
 
 
-async def devices(port: int, count: int, _host: str) -> None:
+async def devices(locator: str, count: int) -> None:
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    settings = ConduitNodeSettings(listen="udp/127.0.0.1:0", peers=(f"udp/127.0.0.1:{port}",), discovery_timeout=600)
+    settings = ConduitNodeSettings(listen="udp/127.0.0.1:0", peers=(locator,), discovery_timeout=600)
     turns = asyncio.Semaphore(JOINING)
 
     async def join(number: int) -> None:
@@ -58,8 +53,8 @@ async def devices(port: int, count: int, _host: str) -> None:
 
 
 def main() -> None:
-    role, port, count, host = sys.argv[1:]
-    uvloop.run({"gateway": gateway, "devices": devices}[role](int(port), int(count), host))
+    role, address, count = sys.argv[1:]
+    uvloop.run({"application": application, "devices": devices}[role](address, int(count)))
 
 
 if __name__ == "__main__":

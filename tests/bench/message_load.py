@@ -98,9 +98,8 @@ async def ours_send(address: str, messages: int, size: int) -> None:
     async with Process.connect(address, f"sender-{os.getpid()}") as process:
         sender = await process.thread("sender")
         began, cpu = time.monotonic(), time.process_time()
-        for first in range(0, messages, BATCH):
-            for _ in range(min(BATCH, messages - first)):
-                sender.send("receiver", "m", body)
+        for _ in range(messages):
+            sender.send("receiver", "m", body)
             await sender.drain()
         await process.flush()
         report(at=began, cpu=time.process_time() - cpu)
