@@ -31,6 +31,10 @@ class Burst:
         self._returned_at = now
         return calls <= UNBATCHED_CALLS or calls % BATCH_CALLS == 0 or now >= self._due_at
 
+    def end(self) -> None:
+        """Make the next call yield."""
+        self._calls = 0
+
     def resume(self) -> None:
         """Note the end of a wait, which is not the caller's time."""
         self._returned_at = monotonic()

@@ -177,6 +177,7 @@ class Thread(Sender):
             ThreadEndedError: This thread has ended.
             SendBufferFullError: Too much was sent without awaiting `drain`.
         """
+        self._burst.end()  # No member can pause the sender, so a batch could overflow a small queue.
         return self._post(self._recipients.group(group), name, body, fields, flags | MULTICAST, ttl, 0)
 
     async def request(
@@ -282,7 +283,7 @@ class Thread(Sender):
     async def drain(self, *, until_room: bool = False) -> None:
         """Wait until no recipient is full and no send window is exhausted, or until a full recipient stalls.
 
-        It lets other tasks run: at each call, or in a tight loop at least every two milliseconds.
+        It lets other tasks run: at each call, or in a tight loop of `send` at least every two milliseconds.
 
         Args:
             until_room: Keep this thread paused even if the recipient stalls, so that a timeout around the call fires.
