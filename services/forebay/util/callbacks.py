@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Coroutine
-from inspect import isawaitable
+from inspect import getargvalues, isawaitable
 from types import AsyncGeneratorType, GeneratorType
 from typing import Any
 
@@ -43,14 +43,22 @@ def refuse_awaitable(name: str, result: object, remedy: str) -> None:
         raise TypeError(f"{name} returned a {type(result).__name__}, which cannot be awaited: {remedy}")
 
 
-def is_generator_call(result: object) -> bool:
-    """Return whether a result is that of a generator function, whose body runs only if it is iterated."""
-    if isinstance(result, GeneratorType):
-        return result.gi_code.co_name != "<genexpr>" and not isawaitable(result)
-    return isinstance(result, AsyncGeneratorType)
+def is_generator_call(result: object, message: object) -> bool:
+    """Return whether a result is the generator of a function that was called with the message."""
+    if isinstance(result, GeneratorType) and not isawaitable(result):
+        frame = result.gi_frame
+    elif isinstance(result, AsyncGeneratorType):
+        frame = result.ag_frame
+    else:
+        return False
+    if frame is None:  # It has finished.
+        return False
+    names, rest, _, values = getargvalues(frame)
+    arguments = [*map(values.get, names), *values.get(rest or "", ())]
+    return any(each is message for each in arguments)
 
 
-def refuse_generator(name: str, result: object) -> None:
-    """Raise `TypeError` if a callback has returned a generator where nothing iterates over it."""
-    if is_generator_call(result):
-        raise TypeError(f"{name} returned a generator, which is never run: remove `yield` from the function")
+def refuse_generator(result: object, message: object) -> None:
+    """Raise `TypeError` if a handler is a generator function. Any other generator is a result, which is ignored."""
+    if is_generator_call(result, message):
+        raise TypeError("the handler returned a generator, which is never run: remove `yield` from the function")

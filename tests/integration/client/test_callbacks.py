@@ -92,8 +92,10 @@ async def test_router_confirms_nothing_for_a_generator(process, caplog, on_error
         with pytest.raises(failure):
             await sender.send_confirmed(f"lazy{number}", "charge")
         assert "TypeError: the handler returned a generator, which is never run: remove `yield`" in caplog.text
-    await process.thread("expression", lambda _, message: (each for each in message.body))
+    await process.thread("expression", lambda _, message: (message for _ in "ab"))
     await sender.send_confirmed("expression", "charge")
+    await process.thread("other", lambda _, message: generator(message.body))
+    await sender.send_confirmed("other", "charge")
 
 
 @pytest.mark.parametrize("handler", [in_lambda(generator), in_lambda(async_generator), in_async_wrapper(generator)])
@@ -102,6 +104,18 @@ async def test_worker_acknowledges_nothing_for_a_generator(shared_store, broker,
     async with Store.connect(shared_store.address) as store, store.worker("jobs", handler, prefetch=5):
         await eventually(lambda: caplog.text.count("TypeError: the handler returned a generator") >= 5)
     assert broker.purge("jobs") == 5
+
+
+async def test_worker_ignores_a_generator_that_is_only_the_result_of_its_handler(shared_store, broker):
+    def handle(job):
+        handled.append(job.body)
+        return generator(job.body)
+
+    handled = []
+    broker.publish("jobs", b"17")
+    async with Store.connect(shared_store.address) as store, store.worker("jobs", handle):
+        await eventually(lambda: handled)
+    assert (handled, broker.purge("jobs")) == ([b"17"], 0)
 
 
 @FORMS

@@ -44,7 +44,7 @@ class JobSeries:
         context = copy_context()
         while True:
             result = context.copy().run(self._handler, self.job)
-            needs_loop = self.job._replies or (result is not None and _is_unfinished(result))
+            needs_loop = self.job._replies or (result is not None and _is_unfinished(result, self.job))
             if needs_loop or self._timer is None or (following := self._take()) is None:
                 return result
             self._finished.append(self.job)
@@ -61,5 +61,5 @@ class JobSeries:
             job._complete()
 
 
-def _is_unfinished(result: object) -> bool:
-    return inspect.isawaitable(result) or is_generator_call(result)
+def _is_unfinished(result: object, job: Delivery) -> bool:
+    return inspect.isawaitable(result) or is_generator_call(result, job)

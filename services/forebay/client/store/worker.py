@@ -302,7 +302,7 @@ class Worker:
         else:
             result = self._handler(series.job)
         if result is not None:
-            refuse_generator("the handler", await awaited(result))
+            refuse_generator(await awaited(result), series.job)
         replies, series.job._replies = series.job._replies, None
         if replies and self._send_reply and not (self._abandoned and is_cancelled()):
             try:

@@ -56,7 +56,7 @@ def rejecting(handler: Handler, failures: FailureLog) -> Handler:
         cancellations = task.cancelling()
         try:
             if (result := await handler(thread, message)) is not None:
-                await finish_call(result)
+                await finish_call(result, message)
         except (Exception, asyncio.CancelledError) as error:
             if isinstance(error, asyncio.CancelledError) and task.cancelling() > cancellations:
                 raise

@@ -308,7 +308,7 @@ async def _take_turn(thread: Thread, handler: Handler, unawaited: _UnawaitedRepl
         else:
             try:
                 if (result := await handler(thread, message)) is not None:
-                    await finish_call(result)
+                    await finish_call(result, message)
             except NotARequestError as error:
                 unawaited.record(message, error)
             except BaseException:
@@ -320,11 +320,11 @@ async def _take_turn(thread: Thread, handler: Handler, unawaited: _UnawaitedRepl
             return
 
 
-async def finish_call(result: object) -> None:
+async def finish_call(result: object, message: Message) -> None:
     """Run the coroutine that an async wrapper has returned. Raises `TypeError` for a generator."""
     if isinstance(result, Coroutine):
         result = await awaited(result)
-    refuse_generator("the handler", result)
+    refuse_generator(result, message)
 
 
 async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEvent | None, pool: Executor) -> None:
@@ -351,7 +351,7 @@ def call_blocking(handler: BlockingHandler, thread: BlockingThread, message: Mes
     """Call a plain handler. A coroutine that it returns cannot run, because a `BlockingThread` would block the loop."""
     if (result := handler(thread, message)) is not None:
         refuse_awaitable("the plain handler", result, _WRAPPER_REMEDY)
-        refuse_generator("the handler", result)
+        refuse_generator(result, message)
 
 
 def _take_blocking_turn(thread: Thread, facade: BlockingThread, handler: BlockingHandler) -> None:
