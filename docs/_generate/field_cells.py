@@ -13,6 +13,12 @@ from forebay.api.model import Model
 from forebay.api.quantities import format_duration
 from forebay.api.values import Size, ValueType
 
+NAME_FORMS = {
+    "DNS label": "lower-case letters, digits and '-', starting and ending with a letter or digit",
+    "DNS subdomain": "lower-case letters, digits, '-' and '.', starting and ending with a letter or digit",
+}
+"""Kubernetes' terms for the two forms of a name, which the conventions define once for all rows."""
+
 
 def description(field: FieldInfo) -> str:
     """Return a field's description on one line."""
@@ -61,7 +67,10 @@ def bounds(field: FieldInfo) -> str:
     if names := choices(field):
         return " or ".join(f"`{name}`" for name in names)
     value = value_type(field)
-    return re.sub(r"([*_])", r"\\\1", value.bounds) if value else ""
+    if not value:
+        return ""
+    terms = {form: f"a [{term}](index.md#conventions)" for term, form in NAME_FORMS.items()}
+    return terms.get(value.bounds) or re.sub(r"([*_])", r"\\\1", value.bounds)
 
 
 def choices(field: FieldInfo) -> list[str]:

@@ -6,24 +6,30 @@ With --check, write nothing, and exit with status 1 if a page is out of date.
 """
 
 import re
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from typing import NamedTuple
 
-from field_cells import bounds, default, description, field_model, is_list, models_in, unit
+from field_cells import NAME_FORMS, bounds, default, description, field_model, is_list, models_in, unit
 from generated_page import main
 from pydantic.fields import FieldInfo
+from resource_rows import Row, members, without_repeated_objects
 
 from forebay.api.kinds import RESOURCE_KINDS
 from forebay.api.model import Model
 from forebay.api.rules import AllowedWhen, NotEqual, join_names
 from forebay.api.v1alpha1 import API_VERSION, KINDS, Metadata, PeerDefaults, Resource
 from forebay.api.v1alpha1.metadata import AccessRule, NamedSecret, Reference, SecretReference, StoreReference
-from forebay.api.v1alpha1.scheduledbackup import RestoreSource
+from forebay.api.v1alpha1.peer_settings import PasswordSource
+from forebay.api.v1alpha1.router import LinkRetry
+from forebay.api.v1alpha1.scheduledbackup import BackupStorage, RestoreSource
 from forebay.api.v1alpha1.scheduling import Affinity, Toleration, TopologySpreadConstraint
 from forebay.api.v1alpha1.service import ServerTls
-from forebay.api.v1alpha1.workload import PodOptions, ServiceOptions
+from forebay.api.v1alpha1.spill import PemSource
+from forebay.api.v1alpha1.storeexchange import ExchangeBinding
+from forebay.api.v1alpha1.workload import PodOptions, ServiceOptions, ServiceSpec
 
 DIRECTORY = Path(__file__).parents[1] / "reference/resources"
 EXAMPLES = Path(__file__).with_name("resource_examples.yaml")
@@ -35,12 +41,14 @@ commands skip the objects of other programs, such as a Certificate, and `forebay
 Kubernetes, such as mirrors.
 The page of each kind has an example, then the fields that most users set, and then all other fields.
 """
-CONVENTIONS = """\
+CONVENTIONS = f"""\
 ## Conventions
 
 - A **duration** is a number with a unit: `500ms`, `30s`, `5m`, `1h30m` or `10d`.
 - A **size** is a number of bytes, or a number with a unit: `KB` to `TB` (powers of 1000) or `KiB` to `TiB` (powers of
   1024). The Kubernetes forms, such as `10G` and `1.5Gi`, work too.
+- A **DNS label** has {NAME_FORMS["DNS label"]}.
+- A **DNS subdomain** has {NAME_FORMS["DNS subdomain"]}.
 - A field name that ends in `[]` is a list.
 - A required field of an optional object is required only if you set that object.
 - Quote strings that YAML would read as another type, such as `on` or `12:30`.
@@ -122,24 +130,24 @@ SHARED: dict[type[Model], str] = {
     ServerTls: "Server certificate",
     AccessRule: "Access rule",
     RestoreSource: "Restore source",
+    BackupStorage: "Backup storage",
     PodOptions: "Pod options",
+    ExchangeBinding: "Exchange binding",
+    PasswordSource: "Password source",
+    PemSource: "PEM source",
+    LinkRetry: "Link retry",
 }
 """The objects that several kinds have, with their headings on the page of shared structures."""
 UNEXPANDED = (PeerDefaults, Affinity, Toleration, TopologySpreadConstraint)
 """Objects whose fields are described by another kind, or by Kubernetes."""
 MAX_INLINE_ROWS = 8
 """An object with more rows gets a section of its own, so that the first tables stay short."""
+MIN_SERVICE_KINDS = 4
+"""A top-level field that this many services describe alike is described on the page of shared structures."""
+LISTENERS = {"Service listener": "spec.listeners.grpc", "Protocol listener": "spec.listeners.amqp"}
+"""The two standard forms of a listener, with their headings on that page and a listener of the Store that has each."""
+LISTENER_NOTE = "The page of each service gives the default port, and any further fields of the listener.\n"
 HEADER = ["| Field | Description | Type or unit | Default | Allowed values |", "|---|---|---|---|---|"]
-
-
-class Row(NamedTuple):
-    """The table row of one field."""
-
-    path: str
-    description: str
-    unit: str = ""
-    default: str = ""
-    bounds: str = ""
 
 
 def pages() -> dict[str, Callable[[], str]]:
@@ -165,11 +173,17 @@ def shared_page() -> str:
     parts = [
         "# Shared structures\n",
         NOTICE,
-        "Several [kinds of resource](index.md) contain these objects. Field names are relative to the object.\n",
+        "Several [kinds of resource](index.md) have these fields and objects. "
+        "The names of an object's fields are relative to the object.\n",
+        "## Service fields\n",
+        "The page of each service names those of these fields that it has, or describes its own form of them.\n",
+        table(service_rows()),
     ]
+    for heading, found_rows in listener_rows().items():
+        parts += [f"## {heading}\n", LISTENER_NOTE, table(found_rows)]
     for model, heading in SHARED.items():
-        parts += [f"## {heading}\n", f"{model.__doc__}\n", table(rows(model, ""))]
-        if found := list(rules(model, "")):
+        parts += [f"## {heading}\n", f"{model.__doc__}\n", table(without_repeated_objects(rows(model, "")))]
+        if found := rules(model):
             parts += ["Validation rules:\n", bullets(found)]
     return "\n".join(parts)
 
@@ -184,10 +198,16 @@ def kind_page(name: str) -> str:
     summary = list(metadata_rows(kind))
     remainder: list[Row] = []
     sections = []
+    all_rows = [row for key in first + others for row in field_rows(fields[key], f"spec.{key}")]
+    shown = list(without_repeated_objects(link_listeners(all_rows)))
+    shared = []
     for key in first + others:
-        row, *nested = field_rows(fields[key], f"spec.{key}")
+        row, *nested = (each for each in shown if re.match(rf"`spec\.{key}\b", each.path))
+        if key in others and row in service_rows():
+            shared.append(row.path)
+            continue
         if len(nested) > MAX_INLINE_ROWS:
-            sections += [f"## spec.{key}\n", f"{row.description}\n", table(nested)]
+            sections += [f"## spec.{key}\n", table(nested)]
             row = row._replace(unit=f"[object](#spec{key.lower()})")
             nested = []
         (summary if key in first else remainder).extend([row, *nested])
@@ -203,8 +223,51 @@ def kind_page(name: str) -> str:
     ]
     if remainder:
         parts += ["## Other fields\n", table(remainder)]
+    if shared:
+        parts.append(f"This kind also has these [service fields](shared.md#service-fields): {', '.join(shared)}.\n")
     parents = [f"`{field}` must name an existing {parent or 'resource'}." for field, parent in kind.parents.items()]
-    return "\n".join([*parts, *sections, "## Validation rules\n", bullets([*parents, *rules(spec, "")])])
+    return "\n".join([*parts, *sections, "## Validation rules\n", bullets([*parents, *rules(spec)])])
+
+
+@cache
+def service_rows() -> list[Row]:
+    """Return the rows of the top-level fields that most services have in the same form."""
+    services = [kind for kind in KINDS.values() if issubclass(field_model(kind.model_fields["spec"]), ServiceSpec)]
+    uses = Counter(row for kind in services for row in kind_rows(kind) if row.path.count(".") == 1)
+    return [row for row, count in uses.items() if count >= MIN_SERVICE_KINDS and row.unit != "object"]
+
+
+@cache
+def listener_rows() -> dict[str, list[Row]]:
+    """Return the rows of the address and the port in each form of a listener, by heading."""
+    store_rows = list(kind_rows(KINDS["Store"]))
+    by_path = {row.path: row for row in store_rows}
+    return {heading: endpoint_rows(members(by_path[f"`{path}`"], store_rows)) for heading, path in LISTENERS.items()}
+
+
+def endpoint_rows(fields: dict[str, Row]) -> list[Row]:
+    """Return the rows of an object's address and port, without the port's default, which differs among listeners."""
+    if not {"address", "port"} <= fields.keys():
+        return []
+    return [fields["address"]._replace(path="`address`"), fields["port"]._replace(path="`port`", default="")]
+
+
+def link_listeners(all_rows: list[Row]) -> Iterator[Row]:
+    """Yield the rows, with a link and the default port in place of the address and port of a standard listener."""
+    omitted: list[Row] = []
+    for row in all_rows:
+        fields = members(row, all_rows)
+        heading = next((name for name, shared in listener_rows().items() if shared == endpoint_rows(fields)), None)
+        if heading:
+            omitted += [fields["address"], fields["port"]]
+            yield row._replace(unit=shared_link(heading), default=f"port {fields['port'].default}")
+        elif row not in omitted:
+            yield row
+
+
+def shared_link(heading: str) -> str:
+    """Return a link to a section of the page of shared structures."""
+    return f"[{heading}](shared.md#{heading.lower().replace(' ', '-')})"
 
 
 def example(name: str) -> str:
@@ -248,22 +311,31 @@ def field_rows(field: FieldInfo, path: str) -> Iterator[Row]:
         path += "[]"
     row = Row(f"`{path}`", description(field), unit(field), default(field), bounds(field))
     if inner in SHARED:
-        anchor = SHARED[inner].lower().replace(" ", "-")
-        yield row._replace(unit=f"[{SHARED[inner]}](shared.md#{anchor})")
+        yield row._replace(unit=shared_link(SHARED[inner]))
         return
     yield row
     if inner and inner not in UNEXPANDED:
         yield from rows(inner, f"{path}.")
 
 
-def rules(model: type[Model], path: str) -> Iterator[str]:
-    """Yield the cross-field and transition rules of a model, and of the nested models that its page describes."""
+def rules(model: type[Model]) -> list[str]:
+    """Return the rules of a model and of its nested objects. A rule that several objects have is stated once."""
+    paths: dict[str, list[str]] = {}
+    for path, text in nested_rules(model, ""):
+        if path:
+            paths.setdefault(text, []).append(path)
+    nested = [f"In {join_names(names, 'and')}: {text[0].lower()}{text[1:]}" for text, names in paths.items()]
+    return [*rule_texts(model), *nested]
+
+
+def nested_rules(model: type[Model], path: str) -> Iterator[tuple[str, str]]:
+    """Yield the path and text of each rule of a model, and of the nested models that its page describes."""
     for text in rule_texts(model):
-        yield f"In `{path}`: {text[0].lower()}{text[1:]}" if path else text
+        yield path, text
     for name, field in model.model_fields.items():
         for inner in models_in(field.annotation):
             if inner is not PeerDefaults and inner not in SHARED:
-                yield from rules(inner, f"{path}.{field.alias or name}".removeprefix("."))
+                yield from nested_rules(inner, f"{path}.{field.alias or name}".removeprefix("."))
 
 
 def rule_texts(model: type[Model]) -> Iterator[str]:
@@ -280,9 +352,23 @@ def rule_texts(model: type[Model]) -> Iterator[str]:
     for (other, values), fields in allowed.items():
         verb = "is" if len(fields) == 1 else "are"
         yield f"{join_names(fields, 'and')} {verb} only allowed when `{other}` is {join_names(values, 'or')}."
-    for field, others in unequal.items():
-        yield f"`{field}` must differ from {join_names(others, 'and')}."
+    yield from inequalities(unequal)
     yield from (rule.text for rule in model.transitions)
+
+
+def inequalities(unequal: dict[str, list[str]]) -> Iterator[str]:
+    """Yield the rules that fields must differ, with one sentence for the fields that all differ from each other."""
+    distinct = next(iter(unequal.values()), [])[:1]
+    remaining = {}
+    for field, others in unequal.items():
+        if set(others) == set(distinct):
+            distinct.append(field)
+        else:
+            remaining[field] = others
+    if len(distinct) > 1:
+        yield f"{join_names(distinct, 'and')} must differ from each other."
+    for field, others in remaining.items():
+        yield f"`{field}` must differ from {join_names(others, 'and')}."
 
 
 if __name__ == "__main__":
