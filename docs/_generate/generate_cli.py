@@ -56,10 +56,13 @@ Every command exits with one of these statuses:
 COMMON = """\
 ## Common options
 
-Many commands accept these options. The section of each command names the ones that it accepts.
+Many commands accept these options. The section of each command names the ones that it accepts. The first table applies
+to all commands, and each of the others to one group of commands.
 """
 MIN_COMMON_USES = 10
 """An option is described under "Common options" if this many commands have it with the same description."""
+MIN_GROUP_USES = 3
+"""The same threshold for the commands of one group, such as `forebay store`."""
 MOUNTED = """\
 ## Client commands in a cluster
 
@@ -77,14 +80,17 @@ def page() -> str:
     in_cluster = dict(commands("kubectl forebay", get_command(plugin)))
     originals = {unwrap(command.callback): name for name, command in local.items()}
     common = common_rows(local.values())
-    sections = [section(name, command, common) for name, command in local.items()]
+    described = dict(local)
     rows = []
     for name, command in in_cluster.items():
         if original := originals.get(unwrap(command.callback)):
             rows.append(f"| `{name} {command.params[0].metavar}` | [`{original}`](#{original.replace(' ', '-')}) |")
         else:
-            sections.append(section(name, command, common))
-    return "\n".join([INTRODUCTION, COMMON, table(common), *sections, MOUNTED, *rows, ""])
+            described[name] = command
+    by_group = group_rows(described, common)
+    shared = [table(common), *(f"### Options of `{name}`\n\n{table(own)}" for name, own in by_group.items())]
+    sections = [section(name, command, common + by_group.get(group(name), [])) for name, command in described.items()]
+    return "\n".join([INTRODUCTION, COMMON, *shared, *sections, MOUNTED, *rows, ""])
 
 
 def commands(name: str, command: Any) -> Iterator[tuple[str, Any]]:
@@ -97,10 +103,25 @@ def commands(name: str, command: Any) -> Iterator[tuple[str, Any]]:
 
 
 def common_rows(all_commands: Iterable[Any]) -> list[Row]:
-    """Return the rows of the options that many commands share. Each service's `--address` stays with its commands."""
+    """Return the rows of the options that many commands share. Each service's `--address` stays with its group."""
     uses = Counter(cells for command in all_commands for cells in parameter_rows(command))
     frequent = (cells for cells, count in uses.items() if count >= MIN_COMMON_USES)
     return [cells for cells in frequent if cells[0].startswith("`--") and not cells[0].startswith("`--address")]
+
+
+def group(name: str) -> str:
+    """Return the group of a command, such as `forebay store` or `kubectl forebay`."""
+    return " ".join(name.split()[:2])
+
+
+def group_rows(described: dict[str, Any], common: list[Row]) -> dict[str, list[Row]]:
+    """Return the rows of the further options that several commands of a group share, by group."""
+    uses = Counter((group(name), cells) for name, command in described.items() for cells in parameter_rows(command))
+    found: dict[str, list[Row]] = {}
+    for (name, cells), count in uses.items():
+        if count >= MIN_GROUP_USES and cells[0].startswith("`--") and cells not in common:
+            found.setdefault(name, []).append(cells)
+    return found
 
 
 def section(name: str, command: Any, common: list[Row]) -> str:
@@ -109,9 +130,14 @@ def section(name: str, command: Any, common: list[Row]) -> str:
     parts = [f"## {name}\n", f"{paragraphs(command.help)}\n", f"{command.epilog}\n"]
     if own := [cells for cells in rows if cells not in common]:
         parts.append(table(own))
-    if shared := [cells[0] for cells in rows if cells in common]:
+    if shared := [f"`{option_name(cells)}`" for cells in rows if cells in common]:
         parts.append(f"[Common options](#common-options): {', '.join(shared)}.\n")
     return "\n".join(parts)
+
+
+def option_name(cells: Row) -> str:
+    """Return the long name of the option in a row."""
+    return cells[0].split()[0].strip("`,")
 
 
 def parameter_rows(command: Any) -> list[Row]:
@@ -120,9 +146,10 @@ def parameter_rows(command: Any) -> list[Row]:
 
 
 def table(rows: list[Row]) -> str:
-    """Return rows as a Markdown table."""
-    lines = (f"| {' | '.join(cells)} |" for cells in rows)
-    return "\n".join(["| Parameter | Description | Default |", "|---|---|---|", *lines, ""])
+    """Return rows as a Markdown table, which has the column of defaults only if a row has one."""
+    width = 3 if any(cells[2] for cells in rows) else 2
+    header, *lines = (f"| {' | '.join(cells[:width])} |" for cells in [("Parameter", "Description", "Default"), *rows])
+    return "\n".join([header, "|---" * width + "|", *lines, ""])
 
 
 def paragraphs(text: str) -> str:
