@@ -9,6 +9,8 @@ theme:
   font: false
   features: [content.code.copy, navigation.sections]
 
+hooks: [docs/_generate/python_api_hook.py]
+
 extra_css: [site.css]
 
 validation:

@@ -2,8 +2,12 @@
 
 import html
 import re
+import runpy
+import subprocess
+import sys
 from importlib import import_module
 from pkgutil import resolve_name
+from types import SimpleNamespace
 
 import griffe
 import pytest
@@ -66,13 +70,31 @@ def test_markdown_that_renders_differently_is_found(broken, repaired):
 
 @pytest.mark.slow
 def test_python_api_lists_every_export_of_the_clients():
-    pages = "".join(page.read_text() for page in (DOCS / "reference/python-api").iterdir())
+    pages = "".join(page.read_text() for page in (DOCS / "_generate/python_api").iterdir())
     listed = [resolve_name(name) for name in re.findall(r"(?m)^::: (\S+)", pages)]
     packages = [name for name in surface.PACKAGES if name.startswith(("forebay.client", "forebay.testing"))]
     exports = {f"{package}.{name}" for package in packages for name in import_module(package).__all__}
     missing = {name for name in exports if resolve_name(name) not in listed}
     # The page of the gRPC API describes the protobuf types.
     assert {name for name in missing if not hasattr(resolve_name(name), "DESCRIPTOR")} == set()
+
+
+@pytest.mark.slow
+def test_signatures_of_the_python_api_are_up_to_date():
+    command = [sys.executable, DOCS / "_generate/generate_python_api.py", "--check"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert (done.returncode, done.stderr) == (0, "")
+
+
+def test_python_api_has_signatures_on_a_git_host_and_directives_on_the_site():
+    [hook] = SETTINGS["hooks"]
+    on_page_markdown = runpy.run_path(str(CHECKOUT / hook))["on_page_markdown"]
+    path = "reference/python-api/store.md"
+    on_git_host = (DOCS / path).read_text()
+    on_site = on_page_markdown(on_git_host, page=SimpleNamespace(file=SimpleNamespace(src_uri=path)))
+    assert "async publish(address, body, *, " in on_git_host
+    assert ":::" not in on_git_host
+    assert "\n::: forebay.client.Store\n" in on_site
 
 
 def test_python_api_omits_the_members_that_are_not_pinned():
