@@ -72,11 +72,7 @@ nav:
       - Fill tables:
           - guides/table.md
           - store/archive.md
-          - store/columns.md
-          - store/replay.md
-          - store/shared-tables.md
           - store/spark.md
-          - operations/archiving.md
       - Move from another broker:
           - store/migration.md
           - store/mosquitto.md
@@ -183,7 +179,6 @@ nav:
           - reference/amqp.md
           - reference/mqtt.md
           - reference/tables.md
-          - reference/spark-data.md
           - reference/store.md
           - reference/rabbitmq-migration.md
           - reference/outfeed.md
