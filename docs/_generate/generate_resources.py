@@ -114,7 +114,7 @@ PAGES = {
     "Announcer": KindPage("announcer/index.md", "externalService spillRef memory listeners torrents"),
     "Forwarder": KindPage("announcer/index.md#add-upstream-trackers", "externalIp timeout pause"),
     "Router": KindPage("router/index.md", "domain replicas peers spillRef queues memory clients"),
-    "RouterLink": KindPage("router/links.md", "transport cost suspended"),
+    "RouterLink": KindPage("router/operations.md#connect-two-domains", "transport cost suspended"),
     "ConduitNode": KindPage("conduit/index.md", "peers externalService spillRef authentication listeners clients"),
     "Shovel": KindPage("shovel.md", "deadLetter pause"),
     "Spill": KindPage("operations/redis.md", "managed url urlFrom"),
