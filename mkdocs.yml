@@ -106,9 +106,7 @@ nav:
       - Conduit tutorial: conduit/index.md
       - conduit/publishing.md
       - conduit/durable.md
-      - conduit/networks.md
       - conduit/devices.md
-      - conduit/bridge.md
       - conduit/operations.md
   - Spill queues and compaction:
       - operations/redis.md
