@@ -158,7 +158,6 @@ nav:
       - performance.md
       - reference/conditions.md
       - reference/metrics.md
-      - reference/alerts.md
       - Python API:
           - API overview: reference/python-api.md
           - reference/python-api/store.md

@@ -26,6 +26,7 @@ DOCS = CHECKOUT / "docs"
 PAGES = "".join(
     (DOCS / "operations" / f"{name}.md").read_text() for name in ("installation", "kubernetes", "monitoring", "upgrade")
 )
+CONDITIONS = (DOCS / "reference" / "conditions.md").read_text()
 REASON_PATTERN = re.compile(
     r"(?:ConditionState\(\s*\w+,|ResourceIssue\(|Degradation\(|Wording\("
     r'|(?:Reconcile|Missing)Error\(|super\(\).__init__\()\s*"([A-Z][A-Za-z]+)"'
@@ -48,7 +49,7 @@ def reasons_in_code() -> set[str]:
 
 @pytest.mark.slow
 def test_every_condition_reason_is_documented():
-    sections = (DOCS / "reference" / "conditions.md").read_text().partition("\n## Reasons\n")[2].split("\n### ")
+    sections = CONDITIONS.partition("\n## Reasons\n")[2].partition("\n## Alerts\n")[0].split("\n### ")
     *tables, normal_states = sections[1:]
     lists = [re.findall(r"^\| (?!Reason )([A-Z][A-Za-z]+) \|", table, re.MULTILINE) for table in tables]
     lists.append(re.findall(r"`(\w+)`", normal_states))
@@ -64,15 +65,14 @@ def test_every_condition_reason_is_documented():
     assert set(documented) == reasons_in_code() | conduit | refusals | constants
 
 
-def test_every_alert_is_documented_with_its_severity():
-    documented = [
-        (name, section.split()[0].lower())
-        for section in (DOCS / "reference" / "alerts.md").read_text().split("\n## ")
-        for name in re.findall(r"^\| `(Forebay\w+)` \|", section, re.MULTILINE)
-    ]
+def test_every_alert_is_documented_with_its_severity_and_time():
+    documented = {
+        (name, "critical" if bold else "warning", time)
+        for bold, name, time in re.findall(r"(\*\*)?`(Forebay\w+)`\** \((\w+)\)", CONDITIONS)
+    }
     groups = yaml.safe_load((CHART / "files" / "alerts.yaml").read_text())["groups"]
-    defined = [(rule["alert"], rule["labels"]["severity"]) for group in groups for rule in group["rules"]]
-    assert sorted(documented) == sorted(defined)
+    rules = [rule for group in groups for rule in group["rules"]]
+    assert documented == {(rule["alert"], rule["labels"]["severity"], rule.get("for", "0m")) for rule in rules}
 
 
 @pytest.mark.parametrize("path", re.findall(r"--set '?([A-Za-z.]+)=", PAGES))
