@@ -89,7 +89,6 @@ nav:
       - Outfeed tutorial: outfeed/index.md
       - outfeed/peers.md
       - outfeed/inn.md
-      - outfeed/migration.md
       - outfeed/reports.md
       - outfeed/operations.md
   - Announcer:
@@ -175,9 +174,7 @@ nav:
           - reference/mqtt.md
           - reference/tables.md
           - reference/store.md
-          - reference/rabbitmq-migration.md
           - reference/outfeed.md
-          - reference/innfeed.md
           - reference/announcer.md
           - reference/router.md
           - reference/conduit.md

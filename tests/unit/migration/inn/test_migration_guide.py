@@ -16,8 +16,9 @@ CHECKS = "cCdefjoOp"
 LETTERS = "<>BCFGHINOPQSTUW"
 
 
-def rows():
-    return re.findall(r"(?m)^\| `(\S+)` \| (.+) \|$", (DOCS / "reference/innfeed.md").read_text())
+def documented_names():
+    tables = (DOCS / "outfeed/inn.md").read_text().partition("## Equivalent settings")[2]
+    return set(re.findall(r"`(\S+)`", " ".join(re.findall(r"(?m)^\| (.+?) \|", tables))))
 
 
 @pytest.mark.slow
@@ -27,7 +28,7 @@ def test_generated_migration_guide_is_up_to_date():
 
 
 def test_migration_guide_has_a_row_for_every_key_and_flag():
-    assert {name for name, _ in rows()} >= KEYS.keys() | FLAGS.keys()
+    assert documented_names() >= KEYS.keys() | FLAGS.keys()
 
 
 def test_importer_knows_every_flag_in_the_newsfeeds_manual():
