@@ -65,10 +65,7 @@ nav:
           - guides/accounts.md
           - guides/web.md
           - store/amqp.md
-      - Connect devices:
-          - guides/devices.md
-          - store/mqtt.md
-          - store/mqtt-access.md
+      - store/mqtt.md
       - Fill tables:
           - guides/table.md
           - store/archive.md
@@ -78,7 +75,6 @@ nav:
           - store/mosquitto.md
       - Operate a Store:
           - store/replication.md
-          - guides/failover.md
           - store/users.md
           - store/tenants.md
           - store/policies.md

@@ -154,7 +154,7 @@ async def test_a_rolling_restart_under_load_keeps_two_copies_and_ends_with_the_p
 
 
 def test_failover_guide_loses_and_repeats_no_message(mirrored: ClusterNamespace, primary: str):
-    assert "received once and in order: True" in follow_guide(mirrored, "guides/failover", "Remove the primary")
+    assert "received once and in order: True" in follow_guide(mirrored, "store/replication", "Remove the primary")
     until_failed_over(mirrored, primary)
     until(lambda: mirrored.pod_ready(primary))
 

@@ -26,9 +26,9 @@ RESULTS = {
     "../examples/telemetry/README": "oven-3 ",
     "getting-started": "one compass\n",
     "guides/accounts": "600 duplicates skipped, 100 of 100 balances right\n",
-    "guides/devices": "cool down\n",
     "guides/table": "web 67.00\n",
     "store/migration": "received one boat hook\n",
+    "store/mqtt": "cool down\n",
 }
 """Output that shows that a guide has reached its goal."""
 
