@@ -56,7 +56,7 @@ Every command exits with one of these statuses:
 COMMON = """\
 ## Common options
 
-Many commands accept these options. The section of each command names the ones that it accepts. The first table applies
+Many commands accept these options. The section of each command names the ones that it accepts. The first list applies
 to all commands, and each of the others to one group of commands.
 """
 MIN_COMMON_USES = 10
@@ -66,12 +66,12 @@ MIN_GROUP_USES = 3
 MOUNTED = """\
 ## Client commands in a cluster
 
-These take the name of a service, followed by the arguments and options of the `forebay` command. `--namespace`,
+These take the name of a service, followed by the arguments and options of the linked command. `--namespace`,
 `--context`, `--kubeconfig`, `--client` and `--pod` replace `--address` and `--tls`; see
 [The kubectl plugin](../operations/kubectl.md#call-a-service).
 
-| Command | Same as |
-|---|---|"""
+| Command | Subcommands | First argument |
+|---|---|---|"""
 
 
 def page() -> str:
@@ -81,16 +81,29 @@ def page() -> str:
     originals = {unwrap(command.callback): name for name, command in local.items()}
     common = common_rows(local.values())
     described = dict(local)
-    rows = []
+    mounted = {}
     for name, command in in_cluster.items():
         if original := originals.get(unwrap(command.callback)):
-            rows.append(f"| `{name} {command.params[0].metavar}` | [`{original}`](#{original.replace(' ', '-')}) |")
+            mounted[name] = original, command.params[0].metavar
         else:
             described[name] = command
     by_group = group_rows(described, common)
-    shared = [table(common), *(f"### Options of `{name}`\n\n{table(own)}" for name, own in by_group.items())]
+    shared = [
+        parameter_list(common),
+        *(f"### Options of `{name}`\n\n{parameter_list(own)}" for name, own in by_group.items()),
+    ]
     sections = [section(name, command, common + by_group.get(group(name), [])) for name, command in described.items()]
-    return "\n".join([INTRODUCTION, COMMON, *shared, *sections, MOUNTED, *rows, ""])
+    return "\n".join([INTRODUCTION, COMMON, *shared, *sections, MOUNTED, *mounted_rows(mounted), ""])
+
+
+def mounted_rows(mounted: dict[str, tuple[str, str]]) -> Iterator[str]:
+    """Yield a table row for each group of the plugin's client commands, with links to the original commands."""
+    links: dict[tuple[str, str], list[str]] = {}
+    for name, (original, argument) in mounted.items():
+        parent, _, word = name.rpartition(" ")
+        links.setdefault((parent, argument), []).append(f"[`{word}`](#{original.replace(' ', '-')})")
+    for (parent, argument), words in links.items():
+        yield f"| `{parent}` | {', '.join(words)} | `{argument}` |"
 
 
 def commands(name: str, command: Any) -> Iterator[tuple[str, Any]]:
@@ -129,7 +142,7 @@ def section(name: str, command: Any, common: list[Row]) -> str:
     rows = parameter_rows(command)
     parts = [f"## {name}\n", f"{paragraphs(command.help)}\n", f"{command.epilog}\n"]
     if own := [cells for cells in rows if cells not in common]:
-        parts.append(table(own))
+        parts.append(parameter_list(own))
     if shared := [f"`{option_name(cells)}`" for cells in rows if cells in common]:
         parts.append(f"[Common options](#common-options): {', '.join(shared)}.\n")
     return "\n".join(parts)
@@ -145,11 +158,9 @@ def parameter_rows(command: Any) -> list[Row]:
     return [row(parameter) for parameter in command.params if parameter.name != "help" and not parameter.hidden]
 
 
-def table(rows: list[Row]) -> str:
-    """Return rows as a Markdown table, which has the column of defaults only if a row has one."""
-    width = 3 if any(cells[2] for cells in rows) else 2
-    header, *lines = (f"| {' | '.join(cells[:width])} |" for cells in [("Parameter", "Description", "Default"), *rows])
-    return "\n".join([header, "|---" * width + "|", *lines, ""])
+def parameter_list(rows: list[Row]) -> str:
+    """Return rows as a Markdown list."""
+    return "".join(f"- {name}: {text} {default_text}".rstrip() + "\n" for name, text, default_text in rows)
 
 
 def paragraphs(text: str) -> str:
@@ -158,14 +169,13 @@ def paragraphs(text: str) -> str:
 
 
 def row(parameter: Any) -> Row:
-    """Return the table row of a parameter."""
+    """Return a parameter's name, description and default."""
     return spelling(parameter), meaning(parameter), default(parameter)
 
 
 def spelling(parameter: Any) -> str:
     """Return a parameter's command-line form."""
     if parameter.param_type_name == "argument":
-        # GitHub ends a table cell at a bar, even inside code.
         return " or ".join(f"`{form}`" for form in parameter.metavar.split("|"))
     value = f" {parameter.metavar}" if parameter.metavar else ""
     return ", ".join(f"`{option}{value}`" for option in parameter.opts)
@@ -178,15 +188,14 @@ def meaning(parameter: Any) -> str:
 
 
 def default(parameter: Any) -> str:
-    """Return a parameter's default value."""
+    """Return the sentence about a parameter's default value, if it has one."""
     if parameter.required:
-        return "required"
+        return "Required."
     given = parameter.default
     if given in (None, "", False):
         return ""
-    if isinstance(given, list):
-        return ", ".join(f"`{each}`" for each in given)
-    return f"`{given:g}`" if isinstance(given, float) else f"`{given}`"
+    values = given if isinstance(given, list) else [f"{given:g}" if isinstance(given, float) else given]
+    return f"Default: {', '.join(f'`{each}`' for each in values)}." if values else ""
 
 
 if __name__ == "__main__":
