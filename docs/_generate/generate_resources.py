@@ -147,7 +147,7 @@ MIN_SERVICE_KINDS = 4
 LISTENERS = {"Service listener": "spec.listeners.grpc", "Protocol listener": "spec.listeners.amqp"}
 """The two standard forms of a listener, with their headings on that page and a listener of the Store that has each."""
 LISTENER_NOTE = "The page of each service gives the default port, and any further fields of the listener.\n"
-HEADER = ["| Field | Description | Type or unit | Default | Allowed values |", "|---|---|---|---|---|"]
+HEADER = ["| Field | Description | Values | Default |", "|---|---|---|---|"]
 
 
 def pages() -> dict[str, Callable[[], str]]:
@@ -195,7 +195,7 @@ def kind_page(name: str) -> str:
     fields = {field.alias or key: field for key, field in spec.model_fields.items()}
     first = [key for key, field in fields.items() if field.is_required()] + PAGES[name].common.split()
     others = [key for key in fields if key not in first]
-    summary = list(metadata_rows(kind))
+    summary: list[Row] = []
     remainder: list[Row] = []
     sections = []
     all_rows = [row for key in first + others for row in field_rows(fields[key], f"spec.{key}")]
@@ -225,8 +225,9 @@ def kind_page(name: str) -> str:
         parts += ["## Other fields\n", table(remainder)]
     if shared:
         parts.append(f"This kind also has these [service fields](shared.md#service-fields): {', '.join(shared)}.\n")
+    metadata = [f"{row.path} must be {row.bounds}." for row in metadata_rows(kind)]
     parents = [f"`{field}` must name an existing {parent or 'resource'}." for field, parent in kind.parents.items()]
-    return "\n".join([*parts, *sections, "## Validation rules\n", bullets([*parents, *rules(spec)])])
+    return "\n".join([*parts, *sections, "## Validation rules\n", bullets([*metadata, *parents, *rules(spec)])])
 
 
 @cache
@@ -278,7 +279,7 @@ def example(name: str) -> str:
 
 def table(lines: Iterable[Row]) -> str:
     """Return rows as a Markdown table, in the element by which docs/site.css recognizes it."""
-    body = (f"| {' | '.join(row)} |" for row in lines)
+    body = (f"| {row.path} | {row.description} | {row.values} | {row.default} |" for row in lines)
     return "\n".join(['<div class="fields" markdown>', "", *HEADER, *body, "", "</div>", ""])
 
 

@@ -1,8 +1,14 @@
 """The rows of a resource's field tables, and the removal of those that repeat an earlier object on their page."""
 
+import re
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
+RANGE = re.compile(r"[\d,.]+ to [\d,.]+")
+TYPES = ("integer", "number")
+"""The numeric types. Anything else beside a range is a unit."""
+IMPLIED_TYPES = ("string", "enum")
+"""The types that the allowed values already show."""
 MIN_REPEATED_ROWS = 2
 """With fewer identical rows, a reference to another object is no shorter than the rows."""
 
@@ -15,6 +21,17 @@ class Row(NamedTuple):
     unit: str = ""
     default: str = ""
     bounds: str = ""
+
+    @property
+    def values(self) -> str:
+        """The type or unit together with the allowed values, as in "1 to 100 peers" or "duration: 1s to 1h"."""
+        if not self.bounds:
+            return self.unit
+        if self.unit in IMPLIED_TYPES:
+            return self.bounds
+        if self.unit not in TYPES and RANGE.fullmatch(self.bounds):
+            return f"{self.bounds} {self.unit}"
+        return f"{self.unit}: {self.bounds}"
 
 
 def without_repeated_objects(rows: Iterable[Row]) -> Iterator[Row]:

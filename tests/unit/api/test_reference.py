@@ -32,4 +32,12 @@ def test_every_kind_has_a_valid_example():
 
 def test_reference_row_has_description_unit_default_and_bounds():
     meaning = "Maximum number of unanswered commands per connection."
-    assert f"| `spec.window` | {meaning} | commands | `400` | 1 to 10,000 |" in (PAGES / "peerfeed.md").read_text()
+    assert f"| `spec.window` | {meaning} | 1 to 10,000 commands | `400` |" in (PAGES / "peerfeed.md").read_text()
+
+
+def test_object_that_repeats_an_earlier_one_keeps_only_the_rows_that_differ():
+    page = (PAGES / "conduitnode.md").read_text()
+    assert "Has the fields of `spec.conduits[]`, with the following additions or changes." in page
+    assert "| `spec.unicast.window.size` |" in page
+    assert "| `spec.unicast.window.samples` |" not in page
+    assert "| `spec.conduits[].window.samples` |" in page
