@@ -14,8 +14,9 @@ until grep -qs 127.0.0.1 up.out; do kill -0 $!; sleep 0.1; done
 
 
 def blocks(page: str, heading: str) -> list[tuple[str, str, str]]:
-    """Return the language, title and text of each code block in a section."""
-    section = (DOCS / f"{page}.md").read_text().split(f"\n## {heading}\n")[1].partition("\n## ")[0]
+    """Return the language, title and text of each code block in a section or subsection."""
+    _, level, rest, *_ = re.split(rf"\n(##+) {re.escape(heading)}\n", (DOCS / f"{page}.md").read_text())
+    section = re.split(rf"\n#{{2,{len(level)}}} ", rest)[0]
     return BLOCK.findall(section)
 
 
