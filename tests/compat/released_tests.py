@@ -158,6 +158,11 @@ def with_present_fakes(source: str) -> str:
     return source.replace('"_call", lambda call:', '"_call", lambda call, **_:')
 
 
+def with_present_private_files(source: str) -> str:
+    """Return the text of a test file, with the present name of the manifest in a `TemporaryStore`'s own directory."""
+    return source.replace('"status", "-f", directory / "store.yaml"', '"status", "-f", directory / "manifests.yaml"')
+
+
 def excluded(version: str) -> list[str]:
     """Return the tests of a release that do not run."""
     reasons = CORRECTED[version] | INTERNAL[version]

@@ -14,6 +14,7 @@ from compat.released_tests import (
     excluded,
     with_moved_imports,
     with_present_fakes,
+    with_present_private_files,
     with_present_wording,
 )
 from support.common.commands import run_command
@@ -47,6 +48,7 @@ def tree(version, tmp_path_factory):
     for file in tree.glob("tests/**/*.py"):
         source = with_moved_imports(file.read_text())
         source = with_present_fakes(source)
+        source = with_present_private_files(source)
         file.write_text(with_present_wording(source))
     return tree
 
