@@ -14,7 +14,7 @@ from grpc.aio import EOF, ServicerContext
 from forebay.runtime.errors import InvalidArgumentError
 from forebay.runtime.grpc.heartbeats import HEARTBEATS, HeartbeatWriter
 from forebay.runtime.grpc.login_metadata import Metadata
-from forebay.runtime.grpc.reads import read_request
+from forebay.runtime.grpc.reads import read_message
 
 if TYPE_CHECKING:
     from forebay.runtime.grpc.open_calls import OpenCall
@@ -53,7 +53,7 @@ class Requests(AsyncIterator[Any]):
         self._context = context
 
     async def __anext__(self) -> Any:
-        if (request := await read_request(self._context)) is EOF:
+        if (request := await read_message(self._context)) is EOF:
             raise StopAsyncIteration
         return request
 
@@ -139,7 +139,7 @@ async def _all_requests(context: Context) -> Requests:
 
 async def _single_request(context: Context) -> Any:
     try:
-        request = await read_request(context)
+        request = await read_message(context)
     except DecodeError:
         raise InvalidArgumentError("the request cannot be parsed: send the method's request message") from None
     if request is EOF:

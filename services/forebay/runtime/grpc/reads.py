@@ -1,6 +1,6 @@
-"""Reads a request so that cancelling the reader leaks no memory.
+"""Reads a request or response so that cancelling the reader leaks no memory.
 
-grpc.aio frees a request only in the coroutine that asked for it. If that has been cancelled, a request that still
+grpc.aio frees a message only in the coroutine that asked for it. If that has been cancelled, a message that still
 arrives stays allocated for good. A service ends streams when it is short of memory, so the shortage would last.
 See https://github.com/grpc/grpc/issues/43360.
 """
@@ -11,15 +11,15 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, TypeAlias, cast
 
-from grpc.aio import ServicerContext
+from grpc.aio import ServicerContext, StreamStreamCall
 
 _Read: TypeAlias = Coroutine[asyncio.Future[Any], None, Any]
 
 
-async def read_request(context: ServicerContext[Any, Any]) -> Any:
-    """Return `await context.read()`. If the caller is cancelled, the read goes on, and its result is discarded."""
+async def read_message(stream: ServicerContext[Any, Any] | StreamStreamCall[Any, Any]) -> Any:
+    """Return `await stream.read()`. If the caller is cancelled, the read goes on, and its result is discarded."""
     # `asyncio.shield` would do, but it takes a task for each request.
-    read = cast("_Read", context.read())
+    read = cast("_Read", stream.read())
     try:
         while True:
             operation = read.send(None)
@@ -43,5 +43,6 @@ def _resume(read: _Read, completed: asyncio.Future[None], _: object) -> None:
 
 
 def _discard(read: _Read) -> None:
-    with suppress(Exception):  # Nobody waits for the request, or for its error.
-        read.send(None)
+    # Nobody waits for the message, or for its error. A call that was cancelled raises `CancelledError`.
+    with suppress(Exception, asyncio.CancelledError):
+        read.send(None).add_done_callback(lambda _: _discard(read))

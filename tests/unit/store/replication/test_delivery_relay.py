@@ -22,8 +22,8 @@ class FakeCall:
         self.response = [bytes(size)]
         self.cancelled = False
 
-    async def __aiter__(self):
-        yield self.response
+    async def read(self):
+        return self.response
 
     def cancel(self):
         self.cancelled = True

@@ -7,7 +7,7 @@ from functools import lru_cache, partial
 from typing import Any, NoReturn, cast
 
 import grpc
-from grpc.aio import AioRpcError
+from grpc.aio import EOF, AioRpcError
 
 from forebay.protocols.referrals import ABOUT_POD, NO_PRIMARY, WATCH, WATCHES
 from forebay.runtime.errors import UnavailableError
@@ -17,6 +17,7 @@ from forebay.runtime.grpc.handlers import LOCAL, Behavior, Context, Handler, Str
 from forebay.runtime.grpc.heartbeats import HEARTBEATS
 from forebay.runtime.grpc.interceptor import REQUEST_ID, current_call, forwarded_caller
 from forebay.runtime.grpc.login_metadata import AUTHORIZATION, QUALIFIED_RESPONSES, VIRTUAL_HOST
+from forebay.runtime.grpc.reads import read_message
 from forebay.runtime.grpc.status import DETAILS_KEY
 from forebay.store.replication.mirror.delivery_relay import DeliveryRelay
 from forebay.store.replication.mirror.publish_relay import Box, PublishRelay
@@ -205,7 +206,7 @@ class Forwarder:
         try:
             relay = self.publishers.relay(request, call, shed) if method == PUBLISH else nullcontext()
             with relay, raise_if_interrupted(lambda: interruption()):
-                async for response in call:
+                while (response := await read_message(call)) is not EOF:
                     with self._sending(method, call, response):
                         yield _unbox(response)
         except AioRpcError as error:
