@@ -14,14 +14,14 @@ from functools import partial
 from pathlib import Path
 
 from forebay.msgstore import disk
-from forebay.runtime import HostSettings, Service
+from forebay.runtime import ClientChannel, HostSettings, Service
 from forebay.store.replication.primary import disk_monitor
 from support.common import processes
 from support.common.harness import Factory
 from support.common.hosting import hosting_module
 from support.common.mounts import enter_mount_namespace, small_volume
 from support.store.pods import StorePods
-from support.store.server import StoreServer
+from support.store.server import PodConfig, StoreServer
 from support.store.workload.plan import DEAD, FAN_OUT, IDLE, MIB, NEIGHBOR, Plan
 
 SAMPLE_SECONDS = 0.01
@@ -38,6 +38,15 @@ def isolate() -> None:
     processes.PRELOADED[:] = [__name__]
 
 
+class RealChannels(PodConfig):
+    """Connects with the channel settings of a real pod, which limit what gRPC buffers in a mirror."""
+
+    def connect(self, name: str) -> ClientChannel:
+        pods = hosting_module("replicas").StorePods("", "", 0, "", None)
+        pods.address = self.address
+        return pods.connect(name)
+
+
 class Replica(StoreServer):
     """A Store process whose descriptors are limited, and whose syncs can be delayed."""
 
@@ -47,6 +56,9 @@ class Replica(StoreServer):
 
     def factory(self) -> Factory:
         return partial(_create, super().factory(), self.descriptors, self.directory / "sync-delay")
+
+    def join(self, pods: PodConfig) -> None:
+        super().join(RealChannels(**vars(pods)))
 
     def _settings(self) -> HostSettings:
         settings = super()._settings()
