@@ -32,7 +32,7 @@ class EndSignal:
         self._error: BaseException | None = None
 
     def future(self) -> asyncio.Future[None]:
-        """Return the future. One that the program has cancelled is replaced."""
+        """Return the future. One that was cancelled, as by `gather` or `wait_for` of Python 3.11, is replaced."""
         if self._future is None or self._future.cancelled():
             self._future = _EndFuture(self)
             if self._has_ended:
@@ -61,16 +61,11 @@ class EndSignal:
 
 
 class _EndFuture(asyncio.Future[None]):
-    """Unlike a plain future, it is not cancelled together with a task, a `wait_for` or a `gather` that awaits it."""
+    """Unlike a plain future, it is not cancelled together with a task that awaits it."""
 
     def __init__(self, signal: EndSignal) -> None:
         super().__init__(loop=asyncio.get_running_loop())
         self._signal = signal
-
-    @property
-    def _asyncio_future_blocking(self) -> bool | None:  # type: ignore[override]
-        """None is asyncio's way to opt out of `isfuture`. Its functions then await and cancel a task of their own."""
-        return False if self.done() else None
 
     def __await__(self) -> Generator[Any, None, None]:
         yield from self._signal.wait().__await__()

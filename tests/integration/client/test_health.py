@@ -100,22 +100,29 @@ async def test_timeout_around_ended_disturbs_no_other_waiter(tmp_path):
         assert await waiters == [None, None]
 
 
-async def test_overlapping_health_checks_do_not_report_an_end(tmp_path):
+async def test_asyncio_accepts_ended_as_a_future(tmp_path):
     async with router.world(tmp_path) as world:
         thread = await world.process.thread("billing")
-        ended, calls = thread.ended, []
-        ended.add_done_callback(calls.append)
-        patient_check = asyncio.create_task(asyncio.wait_for(thread.ended, 3600))
-        supervisor = asyncio.create_task(asyncio.wait([thread.ended]))
+        assert asyncio.isfuture(thread.ended)
+        assert asyncio.wrap_future(thread.ended) is thread.ended
+        waiting = asyncio.ensure_future(thread.ended)
+        thread.stop()
+        done, _ = await asyncio.wait([waiting])
+        assert thread.ended in done
+
+
+async def test_shielded_health_check_disturbs_no_other_and_leaves_no_task(tmp_path):
+    async with router.world(tmp_path) as world:
+        thread, calls = await world.process.thread("billing"), []
+        thread.ended.add_done_callback(calls.append)
+        tasks = asyncio.all_tasks()
+        impatient_check, patient_check = asyncio.shield(thread.ended), asyncio.shield(thread.ended)
+        assert asyncio.all_tasks() == tasks
         with pytest.raises(TimeoutError):
-            await asyncio.wait_for(thread.ended, 0.001)
-        with pytest.raises(TimeoutError):
-            await asyncio.wait_for(asyncio.gather(thread.ended), 0.001)
-        assert (calls, ended.done(), patient_check.done(), supervisor.done()) == ([], False, False, False)
+            await asyncio.wait_for(impatient_check, 0.001)
+        assert (calls, patient_check.done()) == ([], False)
         await thread.end()
         assert await patient_check is None
-        assert await supervisor == ({thread.ended}, set())
-        assert await asyncio.wait_for(thread.ended, 0) is None
 
 
 async def test_cancelling_ended_itself_does_not_end_a_thread(tmp_path):
