@@ -30,12 +30,13 @@ async def test_sender_resumes_after_a_burst_that_needs_no_receipts(attach, broad
     await asyncio.wait_for(alice.drain(), 60)
 
 
-async def test_drain_yields_after_every_multicast(attach):
+@pytest.mark.parametrize("method", ["multicast", "send_confirmed"])
+async def test_drain_yields_after_every_multicast(attach, method):
     """Nothing pauses the sender, so a batch could overflow a small queue whose handler keeps up."""
     alice = await (await attach()).thread("alice")
     turns = []
     for number in range(100):
-        alice.multicast("viewers", "frame")
+        getattr(alice, method)("viewers", "frame", flags=Flag.MULTICAST)
         asyncio.get_running_loop().call_soon(turns.append, number)
         await alice.drain()
         assert turns[-1] == number

@@ -52,10 +52,14 @@ class Sender(OutcomeReporter):
 
     def _confirming_recipient(self, address: str, flags: int) -> Recipient:
         if flags & MULTICAST:
-            return self._recipients.group(address)
+            return self._multicast_recipient(address)
         if flags & SENT_ONCE:
             raise ValueError("a confirmed message must be retransmitted if it is lost: remove Flag.DROP_OK")
         return self._recipients.find(address)
+
+    def _multicast_recipient(self, group: str) -> Recipient:
+        self._burst.end()  # No member can pause the sender, so a batch could overflow a small queue.
+        return self._recipients.group(group)
 
     def _send_tracked(
         self,

@@ -177,8 +177,7 @@ class Thread(Sender):
             ThreadEndedError: This thread has ended.
             SendBufferFullError: Too much was sent without awaiting `drain`.
         """
-        self._burst.end()  # No member can pause the sender, so a batch could overflow a small queue.
-        return self._post(self._recipients.group(group), name, body, fields, flags | MULTICAST, ttl, 0)
+        return self._post(self._multicast_recipient(group), name, body, fields, flags | MULTICAST, ttl, 0)
 
     async def request(
         self,
