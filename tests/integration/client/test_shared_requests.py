@@ -11,6 +11,7 @@ import pytest
 from compat.released_code import extract
 from forebay.client import ArticleTooLargeError, ClientError, ClosedError, Outcome, OutfeedClient
 from forebay.client.conduitservice import ConduitClient, Slow
+from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.testing import TemporaryServices
 from forebay.testing.manifests import resource
 from integration.cancellation.rows import router
@@ -141,6 +142,26 @@ async def test_calls_are_answered_one_by_one_only_if_a_queue_may_overflow(
             await asyncio.gather(*(publisher.publish([sample]) for sample in SAMPLES[:100]))
         assert await read(subscription, 101) == [b"first", *SAMPLES[:100]]
     assert (results.call_count >= 99) if is_spaced else (results.call_count < 10)
+
+
+@pytest.mark.parametrize(
+    ("name", "options"),
+    [
+        ("unreliable", {"reliable": False}),
+        ("drop", {"congestion": pb.CONGESTION_DROP}),
+        ("error", {"congestion": pb.CONGESTION_ERROR}),
+        ("deadline", {"deadline": 600}),
+    ],
+)
+@pytest.mark.parametrize("services", [""], indirect=True, ids=["current"])
+async def test_calls_are_answered_one_by_one_if_the_publisher_may_not_wait(attachment, name, options):
+    """A subscriber that holds its publishers back cannot slow this one down, which would lose samples instead."""
+    subscription = await attachment.subscribe(f"/impatient/{name}", slow=Slow.SLOW_HOLD)
+    publisher = await attachment.publisher(f"/impatient/{name}", **options)
+    with count_calls(publisher, "_settle") as results:
+        await asyncio.gather(*(publisher.publish([sample]) for sample in SAMPLES[:100]))
+    assert await read(subscription, 100) == SAMPLES[:100]
+    assert results.call_count >= 99
 
 
 async def test_unreliable_publisher_cannot_deliver(attachment):

@@ -98,7 +98,9 @@ class PublisherHandle:
 
     @property
     def may_overflow(self) -> bool:
-        """Whether a burst could overflow a subscriber's queue. The queues of other nodes have an unknown size."""
+        """Whether a burst could overflow the window or a queue. The queues of other nodes have an unknown size."""
+        if not self.settings.always_waits:
+            return True
         targets = self._runtime.core.declarations.own.targets(self.settings.rid)
         return bool(targets.peers or targets.buffered) or may_overflow(targets.own)
 
