@@ -7,13 +7,15 @@ With --check nothing is written: the exit status is 1 when the page is not curre
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
+from enum import EnumType
 from inspect import unwrap
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from generated_page import main
 from typer.main import get_command
 
+from forebay.api.rules import join_names
 from forebay.cli.kubectl.main import app as plugin
 from forebay.cli.main import app
 
@@ -56,8 +58,8 @@ Every command exits with one of these statuses:
 COMMON = """\
 ## Common options
 
-Many commands accept these options. The section of each command names the ones that it accepts. The first list applies
-to all commands, and each of the others to one group of commands.
+Many commands share the options below. A command's section names those that it accepts, except for the ones that its
+whole group accepts.
 """
 MIN_COMMON_USES = 10
 """An option is described under "Common options" if this many commands have it with the same description."""
@@ -74,9 +76,21 @@ These take the name of a service, followed by the arguments and options of the l
 |---|---|---|"""
 
 
+class Group(NamedTuple):
+    """What the commands of a group, such as `forebay store`, have in common."""
+
+    leading: list[Row]
+    """The options of the group itself, which precede the subcommand."""
+    shared: list[Row]
+    """The options that several of its commands have, other than the common ones."""
+    universal: list[Row]
+    """The shared and common options that all of its commands have."""
+
+
 def page() -> str:
     """Return the page."""
-    local = dict(commands("forebay", get_command(app)))
+    root = get_command(app)
+    local = dict(commands("forebay", root))
     in_cluster = dict(commands("kubectl forebay", get_command(plugin)))
     originals = {unwrap(command.callback): name for name, command in local.items()}
     common = common_rows(local.values())
@@ -87,12 +101,9 @@ def page() -> str:
             mounted[name] = original, command.params[0].metavar
         else:
             described[name] = command
-    by_group = group_rows(described, common)
-    shared = [
-        parameter_list(common),
-        *(f"### Options of `{name}`\n\n{parameter_list(own)}" for name, own in by_group.items()),
-    ]
-    sections = [section(name, command, common + by_group.get(group(name), [])) for name, command in described.items()]
+    groups = find_groups(root, described, common)
+    shared = [parameter_list(common), *(group_section(name, each) for name, each in groups.items())]
+    sections = command_sections(described, groups, common)
     return "\n".join([INTRODUCTION, COMMON, *shared, *sections, MOUNTED, *mounted_rows(mounted), ""])
 
 
@@ -101,7 +112,7 @@ def mounted_rows(mounted: dict[str, tuple[str, str]]) -> Iterator[str]:
     links: dict[tuple[str, str], list[str]] = {}
     for name, (original, argument) in mounted.items():
         parent, _, word = name.rpartition(" ")
-        links.setdefault((parent, argument), []).append(f"[`{word}`](#{original.replace(' ', '-')})")
+        links.setdefault((parent, argument), []).append(link(word, original))
     for (parent, argument), words in links.items():
         yield f"| `{parent}` | {', '.join(words)} | `{argument}` |"
 
@@ -122,30 +133,62 @@ def common_rows(all_commands: Iterable[Any]) -> list[Row]:
     return [cells for cells in frequent if cells[0].startswith("`--") and not cells[0].startswith("`--address")]
 
 
-def group(name: str) -> str:
+def group_name(name: str) -> str:
     """Return the group of a command, such as `forebay store` or `kubectl forebay`."""
     return " ".join(name.split()[:2])
 
 
-def group_rows(described: dict[str, Any], common: list[Row]) -> dict[str, list[Row]]:
-    """Return the rows of the further options that several commands of a group share, by group."""
-    uses = Counter((group(name), cells) for name, command in described.items() for cells in parameter_rows(command))
-    found: dict[str, list[Row]] = {}
-    for (name, cells), count in uses.items():
-        if count >= MIN_GROUP_USES and cells[0].startswith("`--") and cells not in common:
-            found.setdefault(name, []).append(cells)
-    return found
+def find_groups(root: Any, described: dict[str, Any], common: list[Row]) -> dict[str, Group]:
+    """Return the groups whose commands share options of their own, by name."""
+    members: dict[str, list[Any]] = {}
+    for name, command in described.items():
+        members.setdefault(group_name(name), []).append(command)
+    groups = {}
+    for name, own in members.items():
+        uses = Counter(cells for command in own for cells in parameter_rows(command) if cells[0].startswith("`--"))
+        if shared := [cells for cells, count in uses.items() if count >= MIN_GROUP_USES and cells not in common]:
+            parent = root.commands.get(name.removeprefix("forebay "))
+            universal = [cells for cells, count in uses.items() if count == len(own)]
+            groups[name] = Group(parameter_rows(parent) if parent else [], shared, universal)
+    return groups
 
 
-def section(name: str, command: Any, common: list[Row]) -> str:
-    """Return the section of one command."""
-    rows = parameter_rows(command)
-    parts = [f"## {name}\n", f"{paragraphs(command.help)}\n", f"{command.epilog}\n"]
-    if own := [cells for cells in rows if cells not in common]:
-        parts.append(parameter_list(own))
-    if shared := [f"`{option_name(cells)}`" for cells in rows if cells in common]:
-        parts.append(f"[Common options](#common-options): {', '.join(shared)}.\n")
+def group_section(name: str, group: Group) -> str:
+    """Return the section of a group's options."""
+    parts = [f"### Options of `{name}`\n", parameter_list(group.shared)]
+    if names := [option_name(cells) for cells in group.universal]:
+        parts.append(f"All of these commands accept {join_names(names, 'and')}.\n")
+    if group.leading:
+        parts += ["Put these options before the subcommand:\n", parameter_list(group.leading)]
     return "\n".join(parts)
+
+
+def command_sections(described: dict[str, Any], groups: dict[str, Group], common: list[Row]) -> Iterator[str]:
+    """Yield the section of each command. That of a command's second name only links to the first."""
+    first_names: dict[Any, str] = {}
+    for name, command in described.items():
+        first = first_names.setdefault(unwrap(command.callback), name)
+        if first != name and command.help == described[first].help:
+            yield f"## {name}\n\nThe same as {link(first, first)}.\n"
+        else:
+            yield section(name, command, groups.get(group_name(name), Group([], [], [])), common)
+
+
+def section(name: str, command: Any, group: Group, common: list[Row]) -> str:
+    """Return the section of one command."""
+    rows = [cells for cells in parameter_rows(command) if cells not in group.universal]
+    headings = dict.fromkeys(common, "common options") | dict.fromkeys(group.shared, f"options of {group_name(name)}")
+    parts = [f"## {name}\n", f"{paragraphs(command.help)}\n", f"{command.epilog}\n"]
+    if own := [cells for cells in rows if cells not in headings]:
+        parts.append(parameter_list(own))
+    if shared := [link(option_name(cells), headings[cells]) for cells in rows if cells in headings]:
+        parts.append(f"Common options: {', '.join(shared)}.\n")
+    return "\n".join(parts)
+
+
+def link(code: str, heading: str) -> str:
+    """Return a link to a section of the page."""
+    return f"[`{code}`](#{heading.replace(' ', '-')})"
 
 
 def option_name(cells: Row) -> str:
@@ -177,13 +220,16 @@ def spelling(parameter: Any) -> str:
     """Return a parameter's command-line form."""
     if parameter.param_type_name == "argument":
         return " or ".join(f"`{form}`" for form in parameter.metavar.split("|"))
-    value = f" {parameter.metavar}" if parameter.metavar else ""
+    kind = parameter.type_descriptor.annotation
+    choices = "|".join(each.value for each in kind) if isinstance(kind, EnumType) else ""
+    placeholder = parameter.metavar or choices
+    value = f" {placeholder}" if placeholder else ""
     return ", ".join(f"`{option}{value}`" for option in parameter.opts)
 
 
 def meaning(parameter: Any) -> str:
     """Return a parameter's help text and environment variable."""
-    variable = f" Also: environment variable `{parameter.envvar}`." if parameter.envvar else ""
+    variable = f" Environment: `{parameter.envvar}`." if parameter.envvar else ""
     return parameter.help + variable
 
 
