@@ -11,12 +11,22 @@ from pathlib import Path
 from tempfile import NamedTemporaryFile
 
 from generated_page import main
-from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet, ServiceDescriptorProto
+from google.protobuf.descriptor_pb2 import (
+    FileDescriptorProto,
+    FileDescriptorSet,
+    MethodDescriptorProto,
+    ServiceDescriptorProto,
+)
 
 PROTOS = Path(__file__).parents[2] / "protos"
 PAGE = Path(__file__).parents[1] / "reference/grpc-api.md"
 LEGEND = re.compile(r'\n\n"Repeat" says.*(\n.+)*')
 """A paragraph that each proto needs, and that the introduction has once."""
+LIMITS = re.compile(r"A call with a single response has a deadline .*? A request above (\d+ MiB) fails.*(\n.+)*")
+"""Another such paragraph, of which only the size differs among the services."""
+READ_ONLY = "Repeat: safe. Deadline: leaves nothing behind."
+STREAMS = {(False, False): "", (False, True): "Responses", (True, False): "Requests", (True, True): "Both"}
+"""What a method streams, by whether its client and its server do."""
 INTRODUCTION = """\
 # gRPC API
 
@@ -41,9 +51,14 @@ Each service serves its own API, `ConfigService` and the standard health service
 - **Errors** carry a `google.rpc.Status` in the `grpc-status-details-bin` trailer. `ErrorInfo` gives a stable reason,
   `BadRequest` the invalid fields, and `RetryInfo` the time to wait before a retry.
 - **Retries.** In the tables, "Repeat" says whether a call can be made again when its outcome is unknown. "Deadline"
-  says what remains after a deadline, a cancellation or a lost connection.
+  says what remains after a deadline, a cancellation or a lost connection. A read-only call is safe to repeat, and
+  leaves nothing behind.
+- **Deadlines.** A call with a single response has a deadline of 30 s by default, and 300 s at most. Send keepalive
+  pings every 20 s, or a stream may never notice a lost connection.
 - **Message size.** Batches fit gRPC's default limit of 4 MiB. See
-  [Messages over 4 MiB](../guarantees.md#messages-over-4-mib).
+  [Messages over 4 MiB](../guarantees.md#messages-over-4-mib). A request above its service's limit fails with
+  RESOURCE_EXHAUSTED and no error details: split it instead of repeating it.
+- **Types.** A method's messages are named after it, as `SendRequest` and `SendResponse` are after `Send`.
 """
 
 
@@ -66,14 +81,14 @@ def sections(file: FileDescriptorProto) -> Iterator[str]:
     for service_index, service in enumerate(file.service):
         path = (FileDescriptorProto.SERVICE_FIELD_NUMBER, service_index)
         description = "\n".join(line.removeprefix(" ") for line in comments[path].splitlines())
-        description = LEGEND.sub("", description)
+        description = LIMITS.sub(r"The limit for a request is \1.", LEGEND.sub("", description))
         lines = [f"## {service.name}\n", f"`{file.package}.{service.name}`, in `protos/{file.name}`.\n"]
-        lines += [f"{description}\n", "| Method | Request | Response | Description |", "|---|---|---|---|"]
+        lines += [f"{description}\n", "| Method | Streams | Description |", "|---|---|---|"]
         for index, method in enumerate(service.method):
-            request = type_name(method.input_type, streaming=method.client_streaming)
-            response = type_name(method.output_type, streaming=method.server_streaming)
-            comment = comments[(*path, ServiceDescriptorProto.METHOD_FIELD_NUMBER, index)]
-            lines.append(f"| `{method.name}` | {request} | {response} | {one_line(comment)} |")
+            streams = STREAMS[method.client_streaming, method.server_streaming]
+            comment = one_line(comments[(*path, ServiceDescriptorProto.METHOD_FIELD_NUMBER, index)])
+            text = comment.replace(READ_ONLY, "Read-only.") + unusual_types(method)
+            lines.append(f"| `{method.name}` | {streams} | {text} |")
         yield "\n".join([*lines, ""])
 
 
@@ -82,9 +97,12 @@ def one_line(comment: str) -> str:
     return " ".join(word for line in comment.splitlines() if "buf:lint:" not in line for word in line.split())
 
 
-def type_name(name: str, *, streaming: bool) -> str:
-    """Return a message type without its package."""
-    return f"{'stream ' if streaming else ''}`{name.rpartition('.')[2]}`"
+def unusual_types(method: MethodDescriptorProto) -> str:
+    """Return a sentence that names a method's message types, unless they are named after the method."""
+    request, response = (name.rpartition(".")[2] for name in (method.input_type, method.output_type))
+    if (request, response) == (f"{method.name}Request", f"{method.name}Response"):
+        return ""
+    return f" Its messages are `{request}` and `{response}`."
 
 
 if __name__ == "__main__":
