@@ -72,14 +72,21 @@ def class_lines(name: str, cls: griffe.Class) -> Iterator[str]:
     is_plain_data = "__init__" not in cls.all_members
     public = {key: member for key, member in cls.all_members.items() if not key.startswith("_")}
     members = {key: member for key, member in public.items() if member.docstring or is_plain_data}
-    parameters = list(parameter_texts(cls.parameters))
+    constructor = cls.parameters if is_created_by_programs(cls) else griffe.Parameters()
+    parameters = list(parameter_texts(constructor))
     yield from wrapped(f"class {name}(", parameters, ")") if parameters else [f"class {name}"]
     for key, member in members.items():
         if member.is_function:
             shown = f"{name}.{key}" if "classmethod" in member.labels else key
             yield from (INDENT + line for line in signature(shown, member))
-    if attributes := [key for key, member in members.items() if member.is_attribute and key not in cls.parameters]:
+    if attributes := [key for key, member in members.items() if member.is_attribute and key not in constructor]:
         yield from (INDENT + line for line in wrapped("members: ", attributes, ""))
+
+
+def is_created_by_programs(cls: griffe.Class) -> bool:
+    """Return whether a class is a dataclass or documents its arguments. Other objects come from a method."""
+    documented = (each for each in (cls, cls.all_members.get("__init__")) if each is not None and each.docstring)
+    return "dataclass" in cls.labels or any("Args:" in each.docstring.value for each in documented)
 
 
 def signature(name: str, function: griffe.Function) -> list[str]:
