@@ -6,7 +6,7 @@ With --check nothing is written: the exit status is 1 when the page is not curre
 """
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from enum import EnumType
 from inspect import unwrap
 from pathlib import Path
@@ -61,8 +61,8 @@ COMMON = """\
 Many commands share the options below. A command's section names those that it accepts, except for the ones that its
 whole group accepts.
 """
-MIN_COMMON_USES = 10
-"""An option is described under "Common options" if this many commands have it with the same description."""
+MIN_COMMON_USES = 5
+"""An option is described under "Common options" if this many commands, not all of one group, have it alike."""
 MIN_GROUP_USES = 3
 """The same threshold for the commands of one group, such as `forebay store`."""
 MOUNTED = """\
@@ -85,6 +85,8 @@ class Group(NamedTuple):
     """The options that several of its commands have, other than the common ones."""
     universal: list[Row]
     """The shared and common options that all of its commands have."""
+    notes: list[str]
+    """The paragraphs that the help of all its commands has."""
 
 
 def page() -> str:
@@ -93,7 +95,7 @@ def page() -> str:
     local = dict(commands("forebay", root))
     in_cluster = dict(commands("kubectl forebay", get_command(plugin)))
     originals = {unwrap(command.callback): name for name, command in local.items()}
-    common = common_rows(local.values())
+    common = common_rows(local)
     described = dict(local)
     mounted = {}
     for name, command in in_cluster.items():
@@ -126,10 +128,13 @@ def commands(name: str, command: Any) -> Iterator[tuple[str, Any]]:
             yield f"{name} {word}", inner
 
 
-def common_rows(all_commands: Iterable[Any]) -> list[Row]:
+def common_rows(local: dict[str, Any]) -> list[Row]:
     """Return the rows of the options that many commands share. Each service's `--address` stays with its group."""
-    uses = Counter(cells for command in all_commands for cells in parameter_rows(command))
-    frequent = (cells for cells, count in uses.items() if count >= MIN_COMMON_USES)
+    users: dict[Row, list[str]] = {}
+    for name, command in local.items():
+        for cells in parameter_rows(command):
+            users.setdefault(cells, []).append(group_name(name))
+    frequent = (cells for cells, groups in users.items() if len(groups) >= MIN_COMMON_USES and len(set(groups)) > 1)
     return [cells for cells in frequent if cells[0].startswith("`--") and not cells[0].startswith("`--address")]
 
 
@@ -149,13 +154,14 @@ def find_groups(root: Any, described: dict[str, Any], common: list[Row]) -> dict
         if shared := [cells for cells, count in uses.items() if count >= MIN_GROUP_USES and cells not in common]:
             parent = root.commands.get(name.removeprefix("forebay "))
             universal = [cells for cells, count in uses.items() if count == len(own)]
-            groups[name] = Group(parameter_rows(parent) if parent else [], shared, universal)
+            notes = [text for text in paragraphs(own[0]) if all(text in paragraphs(each) for each in own)]
+            groups[name] = Group(parameter_rows(parent) if parent else [], shared, universal, notes)
     return groups
 
 
 def group_section(name: str, group: Group) -> str:
     """Return the section of a group's options."""
-    parts = [f"### Options of `{name}`\n", parameter_list(group.shared)]
+    parts = [f"### Options of `{name}`\n", *group.notes, parameter_list(group.shared)]
     if names := [option_name(cells) for cells in group.universal]:
         parts.append(f"All of these commands accept {join_names(names, 'and')}.\n")
     if group.leading:
@@ -171,14 +177,16 @@ def command_sections(described: dict[str, Any], groups: dict[str, Group], common
         if first != name and command.help == described[first].help:
             yield f"## {name}\n\nThe same as {link(first, first)}.\n"
         else:
-            yield section(name, command, groups.get(group_name(name), Group([], [], [])), common)
+            yield section(name, command, groups.get(group_name(name), Group([], [], [], [])), common)
 
 
 def section(name: str, command: Any, group: Group, common: list[Row]) -> str:
     """Return the section of one command."""
     rows = [cells for cells in parameter_rows(command) if cells not in group.universal]
     headings = dict.fromkeys(common, "common options") | dict.fromkeys(group.shared, f"options of {group_name(name)}")
-    parts = [f"## {name}\n", f"{paragraphs(command.help)}\n", f"{command.epilog}\n"]
+    parts = [f"## {name}\n", *(text for text in paragraphs(command) if text not in group.notes)]
+    if command.epilog != f"Example: `{name}`":
+        parts.append(f"{command.epilog}\n")
     if own := [cells for cells in rows if cells not in headings]:
         parts.append(parameter_list(own))
     if shared := [link(option_name(cells), headings[cells]) for cells in rows if cells in headings]:
@@ -206,9 +214,9 @@ def parameter_list(rows: list[Row]) -> str:
     return "".join(f"- {name}: {text} {default_text}".rstrip() + "\n" for name, text, default_text in rows)
 
 
-def paragraphs(text: str) -> str:
-    """Put each paragraph on one line."""
-    return "\n\n".join(" ".join(paragraph.split()) for paragraph in text.split("\n\n"))
+def paragraphs(command: Any) -> list[str]:
+    """Return the paragraphs of a command's help, each on one line."""
+    return [" ".join(paragraph.split()) + "\n" for paragraph in command.help.split("\n\n")]
 
 
 def row(parameter: Any) -> Row:

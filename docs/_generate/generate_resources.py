@@ -49,21 +49,13 @@ CONVENTIONS = f"""\
 - A **DNS subdomain** has {NAME_FORMS["DNS subdomain"]}.
 - A field name that ends in `[]` is a list.
 - A required field of an optional object is required only if you set that object.
+- Unknown fields are errors. [`forebay validate`](../cli.md#forebay-validate) finds them without a cluster.
 - Quote strings that YAML would read as another type, such as `on` or `12:30`.
 - A resource refers to a password or a private key in a Secret. Outside Kubernetes, put the Secret
   (`apiVersion: v1`, `kind: Secret`) among the manifest files.
 - A Forwarder's `spec.url` may contain a tracker's passkey, so restrict who can read Forwarders.
 - A field that a Peerfeed omits is taken from `spec.defaults` of its Outfeed. The Default column applies if both
   omit the field.
-
-## Check a manifest
-
-```sh
-forebay validate -f manifests/
-```
-
-This command needs no cluster. It reports all errors in all files together, each with its file, line, field and remedy.
-Unknown fields are errors.
 
 ## Manifest files
 
@@ -313,9 +305,22 @@ def field_rows(field: FieldInfo, path: str) -> Iterator[Row]:
     if inner in SHARED:
         yield row._replace(unit=shared_link(SHARED[inner]))
         return
+    if base := extended_model(inner):
+        inherited = set(rows(base, f"{path}."))
+        yield row._replace(unit=f"{shared_link(SHARED[base])}, and the following")
+        yield from (each for each in rows(inner, f"{path}.") if each not in inherited)
+        return
     yield row
     if inner and inner not in UNEXPANDED:
         yield from rows(inner, f"{path}.")
+
+
+def extended_model(model: type[Model] | None) -> type[Model] | None:
+    """Return the shared structure to which a model adds fields, if there is one."""
+    bases = model.__bases__ if model else ()
+    return next(
+        (base for base in bases if base in SHARED and base.model_fields.keys() < model.model_fields.keys()), None
+    )
 
 
 def rules(model: type[Model]) -> list[str]:
@@ -353,10 +358,13 @@ def nested_rules(model: type[Model], path: str) -> Iterator[tuple[str, str]]:
 
 
 def rule_texts(model: type[Model]) -> Iterator[str]:
-    """Yield the rules of one model, with a single sentence for those that differ in only one field."""
+    """Yield the own rules of one model, with a single sentence for those that differ in only one field."""
     unequal: dict[str, list[str]] = {}
     allowed: dict[tuple[str, tuple[str, ...]], list[str]] = {}
+    base = extended_model(model) if model not in SHARED else None
     for rule in model.rules:
+        if base and rule in base.rules:
+            continue
         if isinstance(rule, NotEqual) and not rule.when:
             unequal.setdefault(rule.field, []).append(rule.other)
         elif isinstance(rule, AllowedWhen):
