@@ -261,7 +261,10 @@ class Spool:
             return handle
 
     async def dead_letters(self, count: int, after: bytes | None = None) -> list[DeadLetter]:
-        """Return the oldest `count` or fewer dead letters that follow the ID `after`."""
+        """Return the oldest `count` or fewer dead letters that follow the ID `after`. A damaged one has no data.
+
+        Raises `SpillAnswerError` if Redis rejects the read.
+        """
         async with self._exclusive():
             entries = await self._context.entries(self._context.keys.dead, after, count)
         return [deadletter.decode(entry.id, entry.data) for entry in entries]
