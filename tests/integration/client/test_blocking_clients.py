@@ -2,17 +2,19 @@
 
 import inspect
 import pickle
+import socket
 import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from queue import SimpleQueue
+from unittest.mock import AsyncMock
 
 import pytest
 
 from forebay.client import TIMEOUT_ERRORS, ClientError, ClosedError, DeadlineExceededError, NotFoundError, Outcome
 from forebay.client.conduitservice import Publisher
-from forebay.client.router import Dropped, NoReplyError, QueueLimits, RegistrationError
+from forebay.client.router import Dropped, NoReplyError, Process, QueueLimits, RegistrationError
 from forebay.client.sync import SyncConduitClient, SyncProcess, SyncPublisher
 from forebay.pb.announcer.v1.announcer_pb2 import ClientAnnounce
 from forebay.testing import TemporaryServices
@@ -68,6 +70,16 @@ def test_threads_share_a_publisher_and_closing_ends_a_subscription(services):
     assert attachment.ended.result() is None
     with pytest.raises(ClosedError):
         publisher.publish([b"late"])
+
+
+async def test_closed_attachment_takes_no_more_samples(services):
+    with SyncConduitClient(services.address_of("ConduitNode")) as client:
+        with client.attach() as attachment:
+            attachment.subscribe("/abandoned")
+            publisher = client.attach().publisher("/abandoned")
+            assert publisher.matched()
+        assert not attachment.attached
+        await eventually(lambda: not publisher.matched())
 
 
 def test_delivery_without_a_subscriber_ends_at_the_timeout(services):
@@ -218,6 +230,26 @@ def test_process_without_a_router_names_its_address_and_closes():
             process.thread("shop")
         with pytest.raises(TypeError, match="use a plain function"):
             process.thread("shop", Publisher.close)
+
+
+def test_closing_a_process_ends_the_call_that_waits_for_a_router():
+    with socket.create_server(("127.0.0.1", 0)) as silent, ThreadPoolExecutor(1) as pool:
+        silent.settimeout(60)
+        with SyncProcess("{}:{}".format(*silent.getsockname()), "shop", timeout=60) as process:
+            starting = pool.submit(process.thread, "shop")
+            connection, _ = silent.accept()
+        with connection, pytest.raises(ClosedError):
+            starting.result(20)
+
+
+def test_process_tries_again_after_it_has_found_no_router(services, monkeypatch):
+    with SyncProcess(services.address_of("Router"), "patient") as process:
+        with monkeypatch.context() as patched:
+            patched.setattr(Process, "_attach", AsyncMock(side_effect=ClientError("a fake outage")))
+            with pytest.raises(ClientError, match="a fake outage"):
+                process.thread("patient")
+        process.thread("patient")
+        assert process.attached
 
 
 def test_blocking_method_has_the_signature_and_help_of_the_asyncio_one():

@@ -11,7 +11,7 @@ from forebay.api import v1alpha1
 from forebay.client import ArgumentError
 from forebay.client.router import DroppedError
 from forebay.testing import StartError, TemporaryServices
-from forebay.testing.manifests import DEFAULT_PORTS, OPTIONAL_PORTS, resource
+from forebay.testing.manifests import DEFAULT_PORTS, OPTIONAL_PORTS, assign_ports, resource
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 
@@ -27,6 +27,12 @@ def test_default_ports_are_those_of_the_api(kind):
     assert {name: each["port"] for name, each in defaults.items()} == DEFAULT_PORTS[kind]
     for name, port in OPTIONAL_PORTS.get(kind, {}).items():
         assert model.model_fields[name].annotation.__args__[0].model_fields["port"].default == port
+
+
+def test_listener_does_not_keep_the_address_of_its_manifest():
+    node = resource("ConduitNode", "press", {"listeners": {"udp": {"address": "192.0.2.1", "port": 7448}}})
+    assign_ports([node], lambda: 20000)
+    assert node["spec"]["listeners"]["udp"] == {"port": 20000}
 
 
 @pytest.mark.slow

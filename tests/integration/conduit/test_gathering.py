@@ -12,8 +12,6 @@ from forebay.protocols.conduit.transport import socket_engine, tcp
 from support.common.eventually import eventually
 from support.conduit.simulated_network import numbered
 
-pytestmark = pytest.mark.slow
-
 LOCAL = "udp/127.0.0.1:0"
 
 
@@ -48,6 +46,7 @@ def count_core_writes(writer, monkeypatch):
     return calls
 
 
+@pytest.mark.quick
 async def test_consecutive_writes_reach_the_core_in_few_calls(pair, monkeypatch):
     writer, subscription = pair
     publisher, samples, calls = writer.publisher("/a"), numbered(2000, 64), count_core_writes(writer, monkeypatch)

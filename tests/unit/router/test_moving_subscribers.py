@@ -8,7 +8,7 @@ import pytest
 from forebay.client.router import DroppedError, Flag, NoReplyError, OutcomeUnknownError
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.router.gateway import left_messages
-from support.router.released_senders import without_new_fields
+from support.router.released_senders import without_new_fields, without_probe_timeouts
 from support.router.threads import Inbox
 from support.router.virtual import now, scenario, settle
 
@@ -613,6 +613,22 @@ async def test_short_request_of_another_sender_ends_the_wait_of_the_first(domain
     await settle()
 
     await asyncio.gather(other.ask("lookup", seconds=1), patient, returned, export)
+
+    assert len(worker.handled) == 4
+
+
+@scenario(routers=2)
+async def test_returned_request_of_an_earlier_release_ends_the_wait_of_the_first(domain, monkeypatch):
+    without_probe_timeouts(monkeypatch)
+    worker, shop = await begin(domain, "pool", QUICK | {"export": 7}, prefetch=8)
+    other = Shop(await domain.thread("other"), "pool")
+    await other.ask("lookup")
+    export = shop.send("export")
+    await start_stopping(domain)
+    patient = shop.ask("lookup", seconds=9)
+    await settle()
+
+    await asyncio.gather(other.ask("lookup", seconds=1), patient, export)
 
     assert len(worker.handled) == 4
 

@@ -18,8 +18,6 @@ from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.conduit.devices import SHARED, key_of, with_devices
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture
 async def plant(make_node):
@@ -102,6 +100,7 @@ async def test_durable_subscription_stores_only_what_a_device_may_publish(
     assert (await plant.metrics())["forebay_conduit_peer_problems_total", "access_denied"] == 1
 
 
+@pytest.mark.quick
 async def test_command_and_console_show_the_device_of_each_session(plant, join, outside, capsys):
     plant.spec["authentication"]["devices"].append({"name": "legacy", "networks": ["127.0.0.0/8"]})
     await plant.applied()

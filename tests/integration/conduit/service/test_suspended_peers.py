@@ -117,6 +117,22 @@ async def test_default_is_to_wait_and_to_name_the_peer(hub, start_device, caplog
     await eventually(lambda: healthy.received == [b"0", b"1", b"1"])
 
 
+@pytest.mark.parametrize("hub", ["grpc"], indirect=True)
+async def test_local_subscriber_does_not_confirm_what_a_suspended_peer_lacks(hub, start_device, caplog):
+    dead = await start_device()
+    subscription, publisher = await hub.client.subscribe(URI), await hub.client.publisher(URI)
+    await publisher.deliver([b"0"])
+    assert (await anext(subscription)).samples == [b"0"]
+    await cut_off(hub, dead)
+    delivering = asyncio.create_task(publisher.deliver([b"1"]))
+    assert (await anext(subscription)).samples == [b"1"]
+    await eventually(lambda: delivering.done() or describe_suspension(dead.node.peer_id) in caplog.text)
+    assert not delivering.done()
+    hub.core.close_session("it has not returned", peer_id=dead.node.peer_id)
+    await hub.client.token("/wake")
+    assert await delivering == 2
+
+
 @pytest.mark.parametrize("skip", [False, True])
 async def test_restarted_device_gets_the_batch_that_waits_for_its_predecessor(hub, start_device, caplog, skip):
     dead = await start_device()

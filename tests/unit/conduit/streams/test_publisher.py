@@ -128,3 +128,22 @@ async def test_closing_queue_of_a_refused_publisher_leaves_that_of_the_next_one(
     running.cancel()
     await asyncio.wait([running])
     assert manager.find_queue(handle.number) is successor
+
+
+async def test_queue_of_a_closed_publisher_is_removed_once_its_samples_are_acknowledged(handle, spool):
+    manager = SpillManager(Mock(available=True, spool=lambda _: spool), "node", FakeClock())
+    running = asyncio.ensure_future(manager.run())
+    handle.forget = Mock()
+    queue = manager.create_queue(handle, "owner", 1000)
+    queue.put(numbered(3))
+    queue.retire()
+    await settle()
+    handle.room = 3
+    queue.capacity_available()
+    await settle()
+    assert manager.find_queue(handle.number) is queue
+    await handle.change(acknowledged=3)
+    running.cancel()
+    await asyncio.wait([running])
+    assert (handle.sent, manager.find_queue(handle.number)) == (numbered(3), None)
+    handle.forget.assert_called_once()

@@ -13,7 +13,7 @@ from forebay.client.router import (
     QueueLimits,
     ThreadEndedError,
 )
-from forebay.runtime.ending import UNFINISHED
+from forebay.runtime.ending import UNFINISHED, until
 from support.router.threads import Inbox
 from support.router.virtual import now, scenario, settle
 
@@ -517,6 +517,27 @@ async def test_jobs_go_to_a_member_in_another_process_if_there_is_one(domain, is
         await settle()
 
     assert (local, sorted(remote.bodies)) == ([], BODIES)
+
+
+@scenario()
+async def test_handler_that_has_already_used_a_pool_leaves_its_later_jobs_to_another_process(domain):
+    async def submit(thread, message):
+        await asyncio.gather(*(thread.send_confirmed("pool", "job", balanced=True) for _ in range(4)))
+        await until(lambda: thread.ending)
+        for body in BODIES:
+            await thread.send_confirmed("pool", "job", body, balanced=True)
+
+    local, remote = Inbox(), Inbox()
+    (await domain.thread("remote", remote)).join("pool")
+    async with domain.connect("stage") as stage:
+        (await stage.thread("local", local)).join("pool")
+        thread = await stage.thread("submit", submit)
+        await settle()
+        thread.send("submit", "start")
+        await asyncio.sleep(1)
+
+    assert not any(local.bodies)
+    assert list(filter(None, remote.bodies)) == BODIES
 
 
 @scenario()
