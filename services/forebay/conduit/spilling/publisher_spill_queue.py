@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from forebay.conduit.streams.sample_counters import SampleCounters
     from forebay.protocols.conduit.conduits.publisher import PublisherSettings
     from forebay.protocols.conduit.conduits.publisher_route import Receipt
+    from forebay.protocols.conduit.declarations.routing_table import SampleTargets
     from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
     from forebay.spill import Spool
 
@@ -87,13 +88,13 @@ class PublisherHandle:
     @property
     def has_subscribers(self) -> bool:
         """Whether its samples currently have a local or remote subscriber."""
-        targets = self._runtime.core.declarations.own.targets(self.settings.rid)
+        targets = self._targets()
         return self.exists and self._publisher.named and bool(targets.peers or targets.own or targets.catching_up)
 
     @property
     def has_one_subscriber(self) -> bool:
         """Whether its samples go to a single peer and to nobody else."""
-        targets = self._runtime.core.declarations.own.targets(self.settings.rid)
+        targets = self._targets()
         return len(targets.peers) == 1 and not (targets.own or targets.buffered)
 
     @property
@@ -101,8 +102,11 @@ class PublisherHandle:
         """Whether a burst could overflow the window or a queue. The queues of other nodes have an unknown size."""
         if not self.settings.always_waits:
             return True
-        targets = self._runtime.core.declarations.own.targets(self.settings.rid)
+        targets = self._targets()
         return bool(targets.peers or targets.buffered) or may_overflow(targets.own)
+
+    def _targets(self) -> SampleTargets:
+        return self._runtime.core.declarations.own.targets(self.settings.rid)
 
     def check(self, samples: Sequence[bytes]) -> None:
         """Raise `SampleTooLargeError` if writing the samples would."""
