@@ -20,6 +20,7 @@ jobs:
           - test-explore
           - test-threads
           - test-schedules
+          - test-deliveries
           - test-workloads AREA=store
           - test-workloads AREA=outfeed
           - test-workloads AREA=announcer

@@ -6,17 +6,20 @@ Each backlog has over a thousand entries, so that a service reads it in several 
 import json
 from pathlib import Path
 
-from compat.fixtures import releases_since
 from compat.wall_clock import set_wall_clock
 from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.protocols.conduit.conduits.settings import ConduitSettings
 from support.announcer.server import AnnouncerServer
+from support.common.environment import DATA
+from support.common.releases import releases_since
 from support.conduit.server import ConduitProcess
 from support.outfeed.corpus import synthetic
 from support.outfeed.server import OutfeedServer
 from support.router.server import RouterProcess
 
-BACKLOG_RELEASES = releases_since("7d82d7c8")
+BACKLOG_RELEASES = releases_since("0.6.0")
+PACKED = DATA / "packed-backlogs-v1.tar.xz"
+"""The backlogs of release 0.6.0, in the first blocks that were written."""
 USERS = "forebay:{spill}:users"
 COUNT = 1200
 ARTICLES = list(synthetic(COUNT, 400))

@@ -8,11 +8,11 @@ import json
 
 import pika
 
-from compat.fixtures import releases_since
+from support.common.releases import releases_since
 from support.store.pods import StorePods
 from support.store.server import StoreServer
 
-BROKER_RELEASES = releases_since("8fb472d3")
+BROKER_RELEASES = releases_since("0.3.0")
 
 EXCHANGES = {"events": "topic", "copies": "fanout", "by-header": "headers", "failed": "direct"}
 QUEUES = {

@@ -11,28 +11,11 @@ import pytest
 
 from support.common.archives import extract_all
 from support.common.environment import DATA
+from support.common.releases import COMMITS
 
-RELEASES = {
-    commit: DATA / "released" / commit
-    for commit in (
-        "84a5cdb",
-        "f5426c90",
-        "8fb472d3",
-        "913130e8",
-        "fe767f64",
-        "7d82d7c8",
-        "22df7d3c",
-        "69ca4d82",
-        "0aecfc50",
-    )
-}
+RELEASED_DATA = DATA / "released"
+RELEASES = {version: RELEASED_DATA / version for version in COMMITS}
 """The directory of each release's fixtures, oldest first."""
-
-
-def releases_since(first: str) -> list[str]:
-    """Return a release and all later ones."""
-    commits = list(RELEASES)
-    return commits[commits.index(first) :]
 
 
 def by_tier(cases: Iterable[str | tuple[str, ...]], slow: Collection[str] = ()) -> list:

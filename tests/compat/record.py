@@ -1,7 +1,7 @@
 """Record the fixtures of a release. In tests/: `RELEASE/.venv/bin/python -m compat.record RELEASE DIRECTORY`.
 
 RELEASE is a checkout of that release, after `make venv`. Fixtures that are committed are never recorded again: a new
-format version gets a directory of its own.
+format version gets a directory of its own. The release's new names are added to the lists in `data/released`.
 """
 
 import asyncio
@@ -28,22 +28,23 @@ from compat.deployment import (
     URI,
     CompatDeployment,
 )
-from compat.fixtures import pack
+from compat.fixtures import RELEASED_DATA, pack
 from compat.imported_directory import record_import
 from compat.record_backlogs import record_backlogs
 from compat.record_broker import record_broker
 from compat.record_packed_backlogs import record_packed_backlogs
 from compat.record_recovery import record_erasure, record_handover
 from compat.record_store_state import record_store_state
+from compat.released_names import add_names
 from compat.router_backlog import record_router_backlog
-from compat.surface import cli_surface, crd_surface, python_surface
+from compat.surface import cli_surface, crd_surface, documented_python_surface
 from forebay.client import OutfeedClient
 from forebay.pb.announcer.v1 import announcer_pb2
 from forebay.pb.conduit.v1 import conduit_pb2
 from integration.conduit.service.waiting import wait_for_declaration
 from support.announcer.announce_requests import client_announce
 from support.announcer.trackers import HttpTracker
-from support.common.environment import FOREBAY
+from support.common.environment import FOREBAY, VERSION
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.peers.recording_peer import RecordingPeer
@@ -111,9 +112,9 @@ async def record_data(ending: str, directory: Path, target: Path) -> None:
 def main(release: Path, target: Path) -> None:
     assert Path(forebay.__file__).is_relative_to(release), "run this with the Python of the release"
     crds = [yaml.safe_load(path.read_text()) for path in release.glob("charts/forebay/files/crds/*.yaml")]
-    surfaces = {"python": python_surface(internal=False), "cli": cli_surface(), "crd": crd_surface(crds)}
+    surfaces = {"python": documented_python_surface(), "cli": cli_surface(), "crd": crd_surface(crds)}
     for name, lines in surfaces.items():
-        (target / f"{name}.txt").write_text("\n".join(sorted(lines)) + "\n")
+        add_names(RELEASED_DATA / f"{name}.txt", VERSION, lines)
     build = [FOREBAY.with_name("buf"), "build", release / "protos", "--exclude-source-info"]
     subprocess.run([*build, "--output", target / "protos.binpb"], check=True)
     record_behavior(release, target)

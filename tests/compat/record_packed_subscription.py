@@ -8,7 +8,7 @@ import json
 import sys
 from pathlib import Path
 
-from integration.conduit.service.test_durable import peek
+from support.conduit.durable_samples import peek
 from support.conduit.readings import pack_node, readings
 from support.conduit.server import ConduitServer
 from support.peers.valkey import Valkey, run_valkey

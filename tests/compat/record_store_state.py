@@ -19,6 +19,8 @@ from support.store.server import StoreServer
 
 STORED = (b"set-aside", b"imported/", b"hash-exchange/", b"delayed-bytes", b"presence/", b"interrupted/", b"host/till")
 """Marks and keys that must be on both volumes before the kill. The Store writes some of them lazily."""
+MEASURED_ALLOWANCE = b"workers/work\x12\x06%d " % state.ALLOWANCE
+"""The start of a record that the Store writes shortly after it has started. Earlier messages would count for it."""
 CONNECT = 0x10
 CLEAN_WITH_RETAINED_WILL = 0b0010_1110
 
@@ -204,6 +206,7 @@ async def record_store_state(directory: Path, target: Path) -> None:
             kill_pods(pods)
             await restart_pods(pods)
             await eventually(lambda: all(map(log_file, both)))
+            await eventually(lambda: files_with(primary, MEASURED_ALLOWANCE))
             shards = await asyncio.to_thread(fill_second_run, primary, connections)
             await change_resources(primary)
             await eventually(lambda: all(map(is_settled, both)))

@@ -6,20 +6,20 @@ from pathlib import Path
 
 import pytest
 
-from compat.fixtures import RELEASES
 from support.common.environment import CHECKOUT
+from support.common.releases import LAST_RELEASE, commit_of
 
 older_release = pytest.mark.long("runs a release before the last")
 
 
-def marks_for(commit: str) -> list[pytest.MarkDecorator]:
+def marks_for(release: str) -> list[pytest.MarkDecorator]:
     """Return the marks of a case that runs the programs, the chart or the code of a release."""
-    *_, last = RELEASES
-    return [] if commit == last else [older_release]
+    return [] if release == LAST_RELEASE else [older_release]
 
 
-def extract(commit: str, directory: Path, *paths: str) -> Path:
-    """Extract these paths of a commit into a directory, and return that."""
+def extract(release: str, directory: Path, *paths: str) -> Path:
+    """Extract these paths of a released version, or of any commit, into a directory, and return that."""
+    commit = commit_of(release)
     archive = subprocess.run(["git", "archive", commit, *paths], cwd=CHECKOUT, capture_output=True, check=False)
     if archive.returncode:
         pytest.skip("the checkout has no git history")
@@ -28,11 +28,11 @@ def extract(commit: str, directory: Path, *paths: str) -> Path:
     return directory
 
 
-def extract_once(commit: str, parent: Path) -> Path:
-    """Return the directory below `parent` with a commit's packages and test helpers. Processes may share `parent`."""
-    directory = parent / commit
-    with (parent / f"{commit}.lock").open("w") as lock:
+def extract_once(release: str, parent: Path) -> Path:
+    """Return the directory below `parent` with a release's packages and test helpers. Processes may share `parent`."""
+    directory = parent / release
+    with (parent / f"{release}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not directory.exists():
-            extract(commit, parent / f"{commit}.partial", "services", "spark", "tests/support").rename(directory)
+            extract(release, parent / f"{release}.partial", "services", "spark", "tests/support").rename(directory)
     return directory

@@ -2,14 +2,10 @@
 
 import re
 
-COMMITS = {
-    "0.4.0": "913130e8",
-    "0.5.0": "fe767f64",
-    "0.6.0": "7d82d7c8",
-    "0.7.0": "22df7d3c",
-    "0.8.0": "69ca4d82",
-    "0.9.0": "0aecfc50",
-}
+from support.common.releases import releases_since
+
+VERSIONS = releases_since("0.4.0")
+"""The releases whose programs and tests run against this code."""
 
 PUBLIC = {
     "clients": [
@@ -49,7 +45,8 @@ QUICK = {
     "0.6.0": ["client/test_outcomes.py", "client/test_secret.py"],
     "0.7.0": ["client/test_call_limits.py"],
     "0.8.0": ["client/test_sync.py", "client/test_topology.py"],
-    "0.9.0": ["client/test_key_order.py", "client/test_outcomes.py", "client/test_sync_worker.py", *_QUICK],
+    "0.9.0": ["client/test_key_order.py", "client/test_sync_worker.py"],
+    "0.10.0": ["client/test_key_order.py", "client/test_outcomes.py", "client/test_sync_worker.py", *_QUICK],
 }
 """The part of `PUBLIC` that CI runs. The last release needs `_QUICK`, since the others run only in the part `long`."""
 
@@ -85,14 +82,18 @@ CORRECTED = {
     },
     "0.8.0": {},
     "0.9.0": {},
+    "0.10.0": {
+        "`help()` described a blocking method with the text and the result type of the asyncio one.": [
+            "client/test_blocking_clients.py::test_blocking_method_has_the_signature_and_help_of_the_asyncio_one",
+        ],
+        "The test fixture refused valid kustomizations.": [
+            "client/test_temporary_services.py::test_unusable_manifest_is_named"
+            "[kustomization.yaml-resources: []-kubectl kustomize]",
+        ],
+    },
 }
 """Wrong results of each release, with the tests that expect them."""
 
-_READS_HISTORY = {
-    "It reads an older client from the git history, which the extracted release lacks.": [
-        "client/test_reverse_proxies.py::test_client_of_0_5_0_ignores_heartbeats_and_is_kept_open_by_them",
-    ],
-}
 INTERNAL = {
     "0.4.0": {
         "They construct the command's internal class `Replay`.": [
@@ -116,9 +117,10 @@ INTERNAL = {
             "client/test_reverse_proxies.py::test_client_of_the_last_release_ignores_heartbeats_and_is_kept_open_by_them",
         ],
     },
-    "0.7.0": _READS_HISTORY,
-    "0.8.0": _READS_HISTORY,
-    "0.9.0": _READS_HISTORY,
+    "0.7.0": {},
+    "0.8.0": {},
+    "0.9.0": {},
+    "0.10.0": {},
 }
 """Tests of something on which no program can depend, by reason."""
 
@@ -140,6 +142,22 @@ REWORDED = {
 }
 """Wrong plurals that the tests expect on standard error, with their corrections."""
 
+RENAMED_INTERNALS = {
+    r'"_call", lambda call:': '"_call", lambda call, **_:',
+    r'"status", "-f", directory / "store\.yaml"': '"status", "-f", directory / "manifests.yaml"',
+    r'count_calls\(publisher, "_settle"\)': 'count_calls(publisher._writer, "_settle_oldest")',
+    r"(consumer|orders)\._ready\b": r"\1._deliveries",
+    r"consumer\._received\b": "consumer._deliveries.last_number",
+    r"consumer\._resumes_jobs\b": "consumer._stream.resumes_jobs",
+    r"(consumer|orders)\.(_retrying|_long_jobs)\b": r"\1._stream.\2",
+    r"(consumer|jobs)\._settlements\b": r"\1._sender.buffer",
+    r'consumer_module, "REPORT_SECONDS"': '"forebay.client.store.settlement_sender.REPORT_SECONDS"',
+    r'consumer_module, "redial"': '"forebay.client.store.worker_jobs.redial"',
+    r"store\.consumer\.REDIAL_SECONDS": "store.worker_jobs.REDIAL_SECONDS",
+    r'store_consumer, "handshake"': '"forebay.client.store.consume_stream.handshake"',
+}
+"""Patterns for the private names and files that the tests use, with their replacements."""
+
 
 def with_present_wording(source: str) -> str:
     """Return the text of a test file, with the `REWORDED` messages replaced."""
@@ -153,14 +171,11 @@ def with_moved_imports(source: str) -> str:
     return re.sub(rf"from forebay\.cli\.hosting(?=(\.| import )({'|'.join(MOVED)})\b)", "from forebay.hosting", source)
 
 
-def with_present_fakes(source: str) -> str:
-    """Return the text of a test file, whose fake of the private `Store._call` accepts that method's options."""
-    return source.replace('"_call", lambda call:', '"_call", lambda call, **_:')
-
-
-def with_present_private_files(source: str) -> str:
-    """Return the text of a test file, with the present name of the manifest in a `TemporaryStore`'s own directory."""
-    return source.replace('"status", "-f", directory / "store.yaml"', '"status", "-f", directory / "manifests.yaml"')
+def with_present_internals(source: str) -> str:
+    """Return the text of a test file, whose spies and fakes use the `RENAMED_INTERNALS` by their present names."""
+    for former, present in RENAMED_INTERNALS.items():
+        source = re.sub(former, present, source)
+    return source
 
 
 def excluded(version: str) -> list[str]:

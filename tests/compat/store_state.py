@@ -7,10 +7,10 @@ indexes, and those of the second only in the write-ahead log.
 import json
 
 from compat.channels import bodies, publish
-from compat.fixtures import releases_since
+from support.common.releases import releases_since
 from support.store.server import StoreServer
 
-STATE_RELEASES = releases_since("913130e8")
+STATE_RELEASES = releases_since("0.4.0")
 
 ORDERS = [b"order %02d" % number * repeats for number, repeats in enumerate([1, 600] * 5)]
 """Small bodies are part of their index entry, and large ones are not."""

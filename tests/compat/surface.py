@@ -31,7 +31,18 @@ PACKAGES = (
     "forebay_spark.archive",
     "forebay_spark.connector",
 )
-"""Everything in their `__all__` is public."""
+"""The packages whose `__all__` is checked against the releases."""
+RESOURCE_MODELS = "forebay.api.v1alpha1"
+UNDOCUMENTED = (
+    "forebay.api",
+    RESOURCE_MODELS,
+    "forebay.msgstore",
+    "forebay.outfeed",
+    "forebay.runtime",
+    "forebay.spill",
+    "forebay.store.backing",
+)
+"""The packages that the manual does not document. Their names up to 0.10.0 must keep working, but no more are added."""
 NAMES = (
     "forebay.cli.kubectl.main:app",
     "forebay.cli.main:app",
@@ -43,7 +54,7 @@ NAMES = (
     "forebay_spark.sources.messages:MessagesSource",
     "forebay_spark.sources.outcomes:OutcomesSource",
 )
-INTERNAL = re.compile(r"\. Internal[.:;]")
+INTERNAL = re.compile(r"\.\s+Internal[.:;]")
 """The mark in the docstring of a member that programs must not use."""
 
 
@@ -72,6 +83,16 @@ def python_surface(*, internal: bool = True) -> Iterator[str]:
     """
     for name, value in public_objects(internal=internal):
         yield f"{name} {_parameters(value)}".strip()
+
+
+def package_of(line: str) -> str:
+    """Return the package of a line or record entry that begins with a Python name."""
+    return line.partition(":")[0]
+
+
+def documented_python_surface() -> Iterator[str]:
+    """Yield the lines that a new release records: no internal members, and nothing from undocumented packages."""
+    return (line for line in python_surface(internal=False) if package_of(line) not in UNDOCUMENTED)
 
 
 def is_ours(value) -> bool:

@@ -6,23 +6,21 @@ from itertools import product
 import pytest
 
 from compat import backlogs
-from compat.backlogs import BACKLOG_RELEASES, BacklogServices
-from compat.fixtures import by_tier, extract, releases_since, unpack
+from compat.backlogs import BACKLOG_RELEASES, PACKED, BacklogServices
+from compat.fixtures import by_tier, extract, unpack
 from compat.router_backlog import join_viewers
 from forebay.client import OutfeedClient
 from integration.conduit.service.waiting import collect, wait_for_recovery
 from support.announcer.trackers import HttpTracker
-from support.common.environment import DATA
 from support.common.eventually import eventually
+from support.common.releases import releases_since
 from support.peers.recording_peer import RecordingPeer
 from support.peers.valkey import new_valkey
 from support.router.threads import Inbox
 
-PACKED = DATA / "packed-backlogs-v1.tar.xz"
-"""The backlogs of release 0.6.0, in the first blocks that were written."""
 FIXTURES = [
     *product(BACKLOG_RELEASES, ["backlogs"]),
-    *product(releases_since("22df7d3c"), ["packed-backlogs"]),
+    *product(releases_since("0.7.0"), ["packed-backlogs"]),
 ]
 
 

@@ -9,7 +9,7 @@ from forebay.backup import repository
 from forebay.backup.errors import LocationError
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.repository import BackupRepository, Reservation
-from unit.backup.test_restore import archive
+from support.backup.archives import archive
 
 KEY = "shop/main/writer"
 WRITER = "0b5c8f0e-6d3a-4c57-9a41-2f7e1d9c3b68"

@@ -10,13 +10,13 @@ from compat.behavior.columns import proposed_columns
 from compat.behavior.conflicts import CONFLICTS
 from compat.behavior.exceptions import exceptions_in
 from compat.behavior.idle_streams import NOT_PROBED
-from compat.behavior.records import breaks, observers, recorded
-from compat.fixtures import RELEASES, releases_since
+from compat.behavior.records import breaks, documented_entries, observers, recorded
+from compat.fixtures import RELEASES
 from support.common.environment import CHECKOUT
 from support.common.prerequisites import missing
+from support.common.releases import releases_since
 from support.kube.access import program
 
-FIFTH, SIXTH = "fe767f64", "7d82d7c8"
 OBSERVERS = {kind: cache(observe) for kind, observe in observers(CHECKOUT).items()}
 MARKS = {"defaults": [pytest.mark.slow], "upgrade-rights": [pytest.mark.slow, pytest.mark.external]}
 
@@ -26,7 +26,7 @@ def matching(names, patterns):
 
 
 @pytest.mark.parametrize("kind", [pytest.param(kind, marks=MARKS.get(kind, ())) for kind in OBSERVERS])
-@pytest.mark.parametrize("release", releases_since(FIFTH))
+@pytest.mark.parametrize("release", releases_since("0.5.0"))
 def test_behavior_differs_from_a_release_only_in_the_known_conflicts(release, kind):
     if kind == "upgrade-rights" and not program("helm"):
         missing("needs helm")
@@ -50,11 +50,16 @@ def test_behavior_differs_from_a_release_only_in_the_known_conflicts(release, ki
     ],
 )
 def test_records_show_what_release_0_6_0_broke(kind, name):
-    assert matching(breaks(kind, recorded(FIFTH, kind), recorded(SIXTH, kind)), [name])
+    assert matching(breaks(kind, recorded("0.5.0", kind), recorded("0.6.0", kind)), [name])
+
+
+def test_recording_omits_undocumented_packages_but_keeps_the_defaults_of_resources():
+    kept = {"forebay.api.v1alpha1:StoreSpec.mirrors": "0", "forebay.client:Message.priority": "0", "chart.image": "''"}
+    assert documented_entries(kept | {"forebay.spill:SpillSettings.url": "''"}) == kept
 
 
 def test_message_depth_of_4_gives_the_columns_of_0_5_0():
-    assert breaks("columns", recorded(FIFTH, "columns"), proposed_columns(4)) == {}
+    assert breaks("columns", recorded("0.5.0", "columns"), proposed_columns(4)) == {}
 
 
 @pytest.mark.parametrize("conflict", CONFLICTS, ids=lambda each: each.option)
@@ -63,7 +68,7 @@ def test_upgrade_pages_name_the_option_for_each_conflict(conflict):
     assert any(conflict.option in page.read_text() for page in pages)
 
 
-@pytest.mark.parametrize("release", releases_since(FIFTH))
+@pytest.mark.parametrize("release", releases_since("0.5.0"))
 def test_every_streaming_rpc_is_probed_or_has_a_reason(release):
     files = FileDescriptorSet.FromString((RELEASES[release] / "protos.binpb").read_bytes()).file
     services = [service for file in files for service in file.service]
@@ -76,6 +81,7 @@ def test_every_streaming_rpc_is_probed_or_has_a_reason(release):
     [
         ("Send.\n\nRaises:\n    ValueError: Unlike a\n        KeyError: it is invalid.\n", {"ValueError"}),
         ("Open. Raises `OSError`, `SettingError`. A `KeyError` is logged.", {"OSError", "SettingError"}),
+        ("Open. Raises\n`OSError`.", {"OSError"}),
         ("Return the last `KeyError`.", set()),
     ],
 )

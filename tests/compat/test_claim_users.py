@@ -1,6 +1,6 @@
 """Claims that record the user who made them."""
 
-from integration.store.queueing.test_stored_format import extract
+from support.store.recorded_data import extract
 from support.store.server import StoreServer
 
 

@@ -1,4 +1,4 @@
-"""An embedded node of the last release is a device with its own key, and a pod of that release admits no device."""
+"""Devices and nodes of earlier releases work with those of this one, and a pod of release 0.9.0 admits no device."""
 
 import asyncio
 import json
@@ -9,15 +9,18 @@ from contextlib import AsyncExitStack
 
 import pytest
 
-from compat.released_code import extract
+from compat.released_code import extract, older_release
+from forebay.client.conduit import ConduitNodeSettings, Node
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from support.common.ports import free_port
 from support.conduit.devices import key_of, with_devices
 from support.conduit.server import ConduitServer
 
 pytestmark = pytest.mark.slow
 
-WITHOUT_DEVICES = "0aecfc50"
-"""Release 0.9.0."""
+WITHOUT_DEVICES = "0.9.0"
+WITHOUT_TAGS = "0.10.0"
+"""Release 0.10.0, whose stream IDs do not derive from the peer ID."""
 
 DEVICE = """
 import asyncio, json, sys, time
@@ -90,6 +93,37 @@ async def main():
 asyncio.run(main())
 """
 
+RELAY = """
+import asyncio, sys
+from forebay.client.conduit import ConduitNodeSettings, Node
+
+async def main():
+    settings = ConduitNodeSettings(
+        listen="udp/127.0.0.1:0", peers=(sys.argv[2],), lease=60.0, peer_id=b"oven", keys={1: sys.argv[3].encode()},
+        discovery_timeout=600,
+    )
+    async with Node(settings) as node:
+        async for delivery in node.subscribe("/**"):
+            if delivery.uri == "/firmware/version":
+                await node.publisher("/reports/oven").deliver(delivery.payloads)
+
+asyncio.run(main())
+"""
+
+HUB = """
+import asyncio, sys
+from forebay.client.conduit import ConduitNodeSettings, Node
+from forebay.protocols.conduit.device import Device, Right
+
+async def main():
+    async with Node(ConduitNodeSettings(listen=sys.argv[2], lease=60.0, keys={1: b"s" * 16})) as node:
+        node._runtime.core.admit([Device("oven", Right(("/plant/oven/*",)), key=sys.argv[3].encode())])
+        async for delivery in node.subscribe("/**"):
+            print(delivery.peer_id.decode(), delivery.uri, flush=True)
+
+asyncio.run(main())
+"""
+
 POD = """
 import json, sys
 from forebay.api.manifests import read_objects
@@ -100,9 +134,8 @@ print(json.dumps([len(parsed.violations), len(parsed.resource.spec.authenticatio
 
 @pytest.fixture
 def run_released(tmp_path):
-    released = str(extract(WITHOUT_DEVICES, tmp_path, "services") / "services")
-
-    def run(program, *arguments):
+    def run(program, *arguments, release=WITHOUT_DEVICES):
+        released = str(extract(release, tmp_path, "services") / "services")
         environment = os.environ | {"PYTHONPATH": released}
         return asyncio.create_subprocess_exec(
             sys.executable, "-c", program, released, *arguments, env=environment, stdout=PIPE
@@ -176,6 +209,45 @@ async def test_refused_sample_of_a_released_node_is_not_taken_by_a_wide_pull_sub
         await readings.pull()
         delivery = await anext(readings)
         assert (delivery.uri, list(delivery.samples), delivery.peer_id) == ("/plant/oven/temp", [b"180"], b"oven")
+
+
+@pytest.mark.parametrize("release", [pytest.param(WITHOUT_DEVICES, marks=older_release), WITHOUT_TAGS])
+async def test_released_device_uses_new_rights_within_its_session(run_released, tmp_path, release):
+    plant = with_devices(ConduitServer(tmp_path, "plant"), "oven")
+    async with AsyncExitStack() as stack:
+        stack.push_async_callback(plant.close)
+        await plant.start()
+        client = await stack.enter_async_context(plant.client())
+        attachment = await stack.enter_async_context(client.attach("test"))
+        reports = await attachment.subscribe("/reports/*")
+        firmware = await attachment.publisher("/firmware/version")
+
+        device = await run_released(RELAY, plant.locator, key_of("oven"), release=release)
+        stack.push_async_callback(device.wait)
+        stack.callback(device.kill)
+        await (await attachment.publisher("/commands/oven/set")).deliver([b"180"])
+        [before] = (await client.node()).peers
+        [rule] = plant.spec["authentication"]["devices"]
+        rule["subscribe"].append("/firmware/*")
+        rule["publish"].append("/reports/{device}")
+        await plant.applied()
+        await firmware.deliver([b"2"])
+        assert list((await anext(reports)).samples) == [b"2"]
+        assert [peer.since for peer in (await client.node()).peers] == [before.since]
+
+
+async def test_device_of_this_release_publishes_to_a_released_node(run_released):
+    locator, key = f"udp/127.0.0.1:{free_port()}", key_of("oven")
+    settings = ConduitNodeSettings(
+        "udp/127.0.0.1:0", peers=(locator,), scout_interval=0.1, peer_id=b"oven", keys={1: key.encode()}
+    )
+    async with AsyncExitStack() as stack:
+        hub = await run_released(HUB, locator, key, release=WITHOUT_TAGS)
+        stack.push_async_callback(hub.wait)
+        stack.callback(hub.kill)
+        oven = await stack.enter_async_context(Node(settings))
+        await oven.publisher("/plant/oven/temp").deliver([b"180"])
+        assert await hub.stdout.readline() == b"oven /plant/oven/temp\n"
 
 
 async def test_released_pod_keeps_its_shared_keys_and_ignores_the_devices(run_released, tmp_path):

@@ -12,9 +12,12 @@ from compat.released_code import extract, older_release
 from forebay.client.conduit import ConduitNodeSettings, Node
 from support.common.eventually import eventually
 from support.common.lossy_proxy import LossyProxy
-from support.kube.helm_chart import FIRST_RELEASE, LAST_RELEASE
+from support.common.releases import FIRST_RELEASE, LAST_RELEASE
 
 pytestmark = pytest.mark.slow
+
+WITHOUT_REFUSALS = "0.9.0"
+"""Release 0.9.0, whose nodes do not learn that a closing peer has refused a sample."""
 
 ECHO = """
 import asyncio, sys
@@ -91,8 +94,9 @@ async def test_released_node_echoes_all_samples_over_a_lossy_link_in_two_session
             await old.wait()
 
 
-@pytest.mark.parametrize("released", [LAST_RELEASE], indirect=True)
-async def test_released_sender_reports_the_loss_when_a_closing_node_has_ended(released):
+@older_release
+@pytest.mark.parametrize("released", [WITHOUT_REFUSALS], indirect=True)
+async def test_sender_of_0_9_reports_the_loss_when_a_closing_node_has_ended(released):
     handled = []
     async with AsyncExitStack() as stack:
         async with Node(ConduitNodeSettings(listen="udp/127.0.0.1:0", lease=30.0)) as node:

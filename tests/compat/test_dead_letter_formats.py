@@ -8,8 +8,8 @@ import pytest
 import pytest_asyncio
 
 from compat.channels import amqp_channel, bodies, get_all, wait_for_messages
-from integration.store.queueing.test_stored_format import extract
 from support.common.eventually import eventually
+from support.store.recorded_data import extract
 from support.store.server import StoreServer
 
 

@@ -6,12 +6,11 @@ from contextlib import closing
 import pytest
 
 from compat import released_code
-from compat.test_rolling_upgrade import UpgradedServer
-from integration.store.queueing.test_stored_format import extract
+from compat.upgraded_server import UpgradedServer
 from integration.store_mqtt.clients import Raw
-from support.kube.helm_chart import FOURTH_RELEASE
 from support.peers.mqtt_client import PUBACK, connect_mqtt
 from support.store.pods import StorePods
+from support.store.recorded_data import extract
 from support.store.server import StoreServer
 
 TOPICS = ["plant/a", "plant/b"] * 1100
@@ -60,7 +59,7 @@ def drain(port, name, payloads):
 @pytest.mark.slow
 @pytest.mark.extended
 async def test_records_stay_true_while_a_pod_of_an_earlier_release_is_the_primary(tmp_path):
-    released = released_code.extract(FOURTH_RELEASE, tmp_path / "released", "services", "tests/support")
+    released = released_code.extract("0.4.0", tmp_path / "released", "services", "tests/support")
     pods = StorePods(tmp_path, mirrors=1, server=UpgradedServer)
     pods.enable_mqtt()
     for server in pods.pods.values():

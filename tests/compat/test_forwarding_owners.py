@@ -7,7 +7,7 @@ The user `app` has declared the queue `jobs` and the exchange `events`, which bo
 import pytest
 
 from compat.channels import amqp_channel, bodies, publish
-from integration.store.queueing.test_stored_format import extract
+from support.store.recorded_data import extract
 from support.store.server import StoreServer
 
 

@@ -4,10 +4,11 @@ import json
 
 import pytest
 
-from compat.fixtures import extract, releases_since
+from compat.fixtures import extract
 from compat.imported_directory import import_broker
+from support.common.releases import releases_since
 
-pytestmark = pytest.mark.parametrize("release", releases_since("22df7d3c"))
+pytestmark = pytest.mark.parametrize("release", releases_since("0.7.0"))
 
 
 def test_repeated_import_changes_nothing(tmp_path, capsys, release):

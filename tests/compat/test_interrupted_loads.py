@@ -2,9 +2,9 @@
 
 import pytest
 
+from support.store.mqtt_loading import LOADED, REFUSED, load
 from unit.store.conftest import core
 from unit.store.mqtt.peers import connect
-from unit.store.mqtt.test_loading import LOADED, REFUSED, load
 
 __all__ = ["core", "load"]
 

@@ -6,9 +6,9 @@ from forebay.cli.migrate.mosquitto import read_database
 from forebay.migration.mosquitto.counts import Account
 from forebay.migration.mosquitto.migration import Migration
 from forebay.runtime import SystemClock
-from integration.store.queueing.test_stored_format import extract
-from integration.store_mqtt.test_migrated_mosquitto import EVERYTHING, RECORDED, add_devices
 from support.peers.mosquitto_state import connect
+from support.store.from_mosquitto import EVERYTHING, RECORDED, add_devices
+from support.store.recorded_data import extract
 from support.store.server import StoreServer
 
 

@@ -1,9 +1,9 @@
 """The stored message IDs of a queue with a deduplication window."""
 
 from forebay.msgstore import RealDisk
-from integration.store.queueing.test_stored_format import extract
 from support.common.fake_clock import FakeClock
 from support.store.hub import HubHarness, queue
+from support.store.recorded_data import extract
 
 
 async def test_recorded_ids_make_duplicates(tmp_path):

@@ -8,11 +8,10 @@ from functools import partial
 import pytest
 
 from compat import backlogs
-from compat.backlogs import BacklogServices
+from compat.backlogs import PACKED, BacklogServices
 from compat.fixtures import unpack
 from compat.released_code import older_release
 from compat.router_backlog import join_viewers
-from compat.test_backlogs import PACKED
 from support.common.eventually import eventually
 from support.peers.recording_peer import RecordingPeer
 from support.peers.valkey import new_valkey
@@ -39,7 +38,7 @@ async def reports_refusal(service):
 
 @older_release
 async def test_release_without_blocks_refuses_packed_spools(code_of, monkeypatch):
-    code = code_of("7d82d7c8")
+    code = code_of("0.6.0")
     monkeypatch.setenv("PYTHONPATH", f"{code / 'services'}:{code / 'spark'}")
     peer, inbox = RecordingPeer(), Inbox()
     async with new_valkey() as valkey:

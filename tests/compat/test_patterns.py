@@ -11,7 +11,7 @@ import pytest
 import forebay
 from compat.patterns.catalog import patterns_of
 from compat.released_code import extract
-from compat.released_tests import COMMITS
+from compat.released_tests import VERSIONS
 from support.common.environment import TESTS
 from support.router.server import RouterProcess
 
@@ -39,9 +39,9 @@ async def test_every_pattern_works(tmp_path):
 
 
 @pytest.mark.extended
-@pytest.mark.parametrize("version", COMMITS)
+@pytest.mark.parametrize("version", VERSIONS)
 async def test_release_has_the_same_results_except_for_the_patterns_that_it_broke(version, tmp_path, monkeypatch):
-    monkeypatch.setenv("PYTHONPATH", str(extract(COMMITS[version], tmp_path / "release", "services") / "services"))
+    monkeypatch.setenv("PYTHONPATH", str(extract(version, tmp_path / "release", "services") / "services"))
     broken = {name for name, each in patterns_of(version).items() if each.broken_in == version}
     unexpected = await unexpected_results(version, tmp_path, 75)
     assert unexpected.keys() == broken, unexpected

@@ -4,9 +4,9 @@ import pytest
 from grpc.aio import AioRpcError
 
 from forebay.pb.store.v1 import store_pb2 as pb
-from integration.store.queueing.test_stored_format import extract
 from integration.store_service.streams import stub_of
 from support.store.calls import once
+from support.store.recorded_data import extract
 from support.store.server import StoreServer
 
 

@@ -23,16 +23,15 @@ from forebay.pb.backup.v1.backup_pb2_grpc import BackupServiceStub
 from forebay_spark.sources.data_directory import DataDirectory
 from forebay_spark.sources.message_files import MessageFiles
 from forebay_spark.sources.message_references import FeedReferences
-from integration.store.queueing.test_stored_format import extract
 from support.common.eventually import eventually
 from support.outfeed.article_storage import content, message_id
 from support.outfeed.articles import Article
 from support.outfeed.server import OutfeedServer
 from support.peers.recording_peer import RecordingPeer
 from support.peers.valkey import run_valkey
+from support.store.recorded_data import extract
 
 FIXTURE = "record-copies-v1.tar.xz"
-RELEASE_0_8 = "69ca4d82"
 ARTICLES = [Article(message_id(f"n{number}"), content(f"n{number}")) for number in range(20)]
 OPEN = """
 import asyncio, datetime, pathlib, sys
@@ -64,7 +63,7 @@ def roll_back(code_of, monkeypatch):
     """Return a function after which the Outfeed and other programs start with the code of 0.8.0."""
 
     def switch():
-        monkeypatch.setenv("PYTHONPATH", str(code_of(RELEASE_0_8) / "services"))
+        monkeypatch.setenv("PYTHONPATH", str(code_of("0.8.0") / "services"))
 
     return switch
 
@@ -112,7 +111,7 @@ async def test_recorded_articles_are_delivered_and_remembered(outfeed, peer):
 async def test_release_0_8_refuses_a_crashed_volume_until_this_one_has_run(outfeed, peer, code_of, roll_back):
     extract(FIXTURE, volume_of(outfeed))
     before = files_in(volume_of(outfeed))
-    environment = os.environ | {"PYTHONPATH": str(code_of(RELEASE_0_8) / "services")}
+    environment = os.environ | {"PYTHONPATH": str(code_of("0.8.0") / "services")}
     command = [sys.executable, "-c", OPEN, volume_of(outfeed)]
     refusal = await asyncio.to_thread(subprocess.run, command, env=environment, capture_output=True, text=True)
     assert refusal.returncode

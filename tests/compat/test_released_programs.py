@@ -8,13 +8,12 @@ import pytest
 
 from compat.released_code import extract, marks_for
 from compat.released_tests import (
-    COMMITS,
     PUBLIC,
     QUICK,
+    VERSIONS,
     excluded,
     with_moved_imports,
-    with_present_fakes,
-    with_present_private_files,
+    with_present_internals,
     with_present_wording,
 )
 from support.common.commands import run_command
@@ -29,11 +28,11 @@ ADDITIONS = "archive", "argocd", "compaction", "keda"
 
 # Not on the fixture, because an extended test must not also be long.
 older_versions_are_long = pytest.mark.parametrize(
-    "version", [pytest.param(version, marks=marks_for(commit)) for version, commit in COMMITS.items()], indirect=True
+    "version", [pytest.param(version, marks=marks_for(version)) for version in VERSIONS], indirect=True
 )
 
 
-@pytest.fixture(scope="module", params=COMMITS)
+@pytest.fixture(scope="module", params=VERSIONS)
 def version(request):
     return request.param
 
@@ -42,15 +41,23 @@ def version(request):
 def tree(version, tmp_path_factory):
     """A checkout of the release, with this code in place of its packages."""
     packages = "services", "operator", "spark"
-    tree = extract(COMMITS[version], tmp_path_factory.mktemp("released"), *(f":!{name}" for name in packages))
+    tree = extract(version, tmp_path_factory.mktemp("released"), *(f":!{name}" for name in packages))
     for name in packages:
         (tree / name).symlink_to(CHECKOUT / name)
     for file in tree.glob("tests/**/*.py"):
         source = with_moved_imports(file.read_text())
-        source = with_present_fakes(source)
-        source = with_present_private_files(source)
+        source = with_present_internals(source)
         file.write_text(with_present_wording(source))
+    lend_history(tree)
     return tree
+
+
+def lend_history(tree):
+    """Make the commits of this checkout readable in a directory, because some tests extract an older release."""
+    command = ["git", "rev-parse", "--path-format=absolute", "--git-path", "objects"]
+    objects = subprocess.check_output(command, cwd=CHECKOUT)
+    subprocess.run(["git", "init", "--quiet"], cwd=tree, check=True)
+    (tree / ".git/objects/info/alternates").write_bytes(objects)
 
 
 def run(tree, *command):

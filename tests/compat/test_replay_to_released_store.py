@@ -3,12 +3,11 @@
 import pytest
 
 from compat.released_code import extract, older_release
-from compat.test_rolling_upgrade import UpgradedServer
+from compat.upgraded_server import UpgradedServer
 from forebay.cli.store.replay import Replay
 from forebay.client.store.target import PublishTarget
 from forebay.runtime.errors import UnimplementedError
 from support.common.eventually import eventually
-from support.kube.helm_chart import FOURTH_RELEASE
 from support.store.pods import StorePods
 
 pytestmark = pytest.mark.slow
@@ -27,7 +26,7 @@ async def test_replay_is_refused_unless_it_reaches_only_the_queue_where_the_lett
             (await anext(aiter(consumer))).reject()
         await eventually(has_letter)
 
-    released = extract(FOURTH_RELEASE, tmp_path / "released", "services", "tests/support")
+    released = extract("0.4.0", tmp_path / "released", "services", "tests/support")
     pods = StorePods(tmp_path, mirrors=1, server=UpgradedServer)
     for server in pods.pods.values():
         server.code = released

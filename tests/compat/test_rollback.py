@@ -13,21 +13,20 @@ from forebay.client.conduitservice import ServiceError
 from forebay.runtime.errors import UnimplementedError
 from forebay_spark.compaction.spill_location import SpillLocation
 from integration.conduit.service.waiting import wait_for_recovery
-from integration.outfeed_service.test_packed_backlogs import COUNT, pack_backlog
 from integration.outfeed_service.waiting import ids
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.eventually import eventually
+from support.common.releases import LAST_RELEASE
 from support.conduit.readings import consume, pack_node, readings
 from support.conduit.server import ConduitProcess
-from support.kube.helm_chart import LAST_RELEASE
 from support.outfeed.corpus import synthetic
+from support.outfeed.packed_backlog import COUNT, pack_backlog
 from support.outfeed.server import OutfeedServer
 from support.peers.recording_peer import RecordingPeer
 from support.peers.valkey import run_valkey
 
 pytestmark = pytest.mark.slow
 
-RELEASE_0_6, RELEASE_0_7 = "7d82d7c8", "22df7d3c"
 URI = "/plant/press"
 JOB = """
 import sys
@@ -75,8 +74,8 @@ async def node(tmp_path, valkey):
 def start_release(code_of, monkeypatch):
     """Return a function that starts a service with a release's code, which later commands use too."""
 
-    async def start(service, commit):
-        code = code_of(commit)
+    async def start(service, release):
+        code = code_of(release)
         monkeypatch.setenv("PYTHONPATH", f"{code / 'services'}:{code / 'spark'}")
         with monkeypatch.context() as patch:
             patch.setattr(service, "_command", True)
@@ -132,7 +131,7 @@ async def test_release_0_7_refuses_only_packed_or_limited_subscriptions(node, va
         await publish(client, readings(5, 300))
     await (node.kill() if is_killed else node.stop())
 
-    code = await start_release(node, RELEASE_0_7)
+    code = await start_release(node, "0.7.0")
     async with node.client() as client:
         await wait_for_recovery(client)
         for name in ("plain", "consumed"):
@@ -160,7 +159,7 @@ async def test_the_job_does_not_pack_for_a_node_that_has_returned_to_release_0_7
         await wait_for_recovery(client)
         await client.create_subscription("archive", URI)
     await node.stop()
-    await start_release(node, RELEASE_0_7)
+    await start_release(node, "0.7.0")
     async with node.client() as client:
         await wait_for_recovery(client)
         await publish(client, readings(300))
@@ -184,7 +183,7 @@ async def test_recorded_hints_for_packing_are_read(valkey):
 @older_release
 @pytest.mark.usefixtures("packing_hints")
 async def test_release_0_7_ignores_the_hints_for_packing(code_of, valkey, monkeypatch):
-    code = code_of(RELEASE_0_7)
+    code = code_of("0.7.0")
     monkeypatch.setenv("PYTHONPATH", f"{code / 'services'}:{code / 'spark'}")
     await run(sys.executable, "-c", JOB, code, "old", valkey.url)
     output = await asyncio.to_thread(subprocess.check_output, [sys.executable, "-c", READER, code, valkey.url])
@@ -200,7 +199,7 @@ async def test_release_0_6_delivers_an_outfeeds_packed_backlog_after_a_purge(tmp
         await outfeed.stop()
         await run(FOREBAY, "spill", "purge", "outfeed", outfeed.uids[f"Outfeed/{outfeed.name}"], "--url", valkey.url)
         await peer.start()
-        await start_release(outfeed, RELEASE_0_6)
+        await start_release(outfeed, "0.6.0")
         await eventually(lambda: len(peer.articles) == COUNT)
         assert (peer.articles.keys(), peer.repeats) == (set(ids(synthetic(COUNT, 100))), [])
     finally:

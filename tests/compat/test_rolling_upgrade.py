@@ -1,9 +1,6 @@
 """A mirrored Store of released processes is upgraded pod by pod, under traffic."""
 
 import asyncio
-import json
-import os
-import sys
 from contextlib import suppress
 from itertools import count
 
@@ -11,56 +8,20 @@ import pytest
 from grpc.aio import AioRpcError
 
 from compat import drift
-from compat.fixtures import releases_since
 from compat.released_code import older_release
+from compat.upgraded_server import UpgradedServer
 from compat.volumes import DRIFT_RELEASE
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
-from forebay.runtime.config.document import encode
 from support.common.eventually import eventually
-from support.common.processes import Running
-from support.kube.helm_chart import LAST_RELEASE
+from support.common.releases import LAST_RELEASE, releases_since
 from support.store.calls import SECONDS, publish, queues, take
 from support.store.pods import StorePods
-from support.store.server import StoreServer
 
 pytestmark = pytest.mark.slow
 
-OLDER_RELEASES = [pytest.param(each, marks=pytest.mark.extended) for each in releases_since("913130e8")[:-1]]
-POD = """
-import json, sys
-from functools import partial
-from pathlib import Path
-import forebay
-from forebay.runtime import DrainSettings, GrpcSettings, HostSettings
-from support.common.harness import _serve
-from support.store.server import PodConfig, _create
-
-code, data, health, revision, document, name, ports, api, account, lease = json.loads(sys.argv[1])
-assert forebay.__file__.startswith(code)
-pod = PodConfig(name, ports, api, Path(account), lease)
-settings = HostSettings(
-    grpc=GrpcSettings(pod.address(name)), http=health, drain=DrainSettings(calls=5.0), operator="operator"
-)
-_serve(partial(_create, Path(data), pod), settings, revision, bytes.fromhex(document))
-"""
+OLDER_RELEASES = [pytest.param(each, marks=pytest.mark.extended) for each in releases_since("0.4.0")[:-1]]
 HOUR_MS = 3_600_000
-
-
-class UpgradedServer(StoreServer):
-    """Runs the released code in `code`, or this checkout once that is None."""
-
-    code = None
-
-    async def start(self, within=60.0):
-        if self.code is None:
-            return await super().start(within)
-        pod, document = self._pods, self._document()
-        service = self.code, self.data, f"127.0.0.1:{self.health_port}", document.revision, encode(document).hex()
-        arguments = json.dumps([*service, pod.name, pod.ports, pod.api, pod.account, pod.lease], default=str)
-        path = os.pathsep.join(str(self.code / each) for each in ("services", "tests"))
-        self.running = Running([sys.executable, "-c", POD, arguments], self._log, {"PYTHONPATH": path})
-        return await eventually(self._is_ready, within=within)
 
 
 class Traffic:

@@ -2,15 +2,16 @@
 
 import pytest
 
-from compat.fixtures import by_tier, extract, releases_since
+from compat.fixtures import by_tier, extract
 from compat.router_backlog import BROADCASTS, join_viewers
 from support.common.eventually import eventually
+from support.common.releases import releases_since
 from support.peers.valkey import new_valkey
 from support.router.server import RouterServer
 from support.router.threads import Inbox
 
 
-@pytest.mark.parametrize("release", by_tier(releases_since("913130e8")))
+@pytest.mark.parametrize("release", by_tier(releases_since("0.4.0")))
 async def test_returning_thread_receives_its_backlog_in_order(release, tmp_path):
     async def has_found_backlog():
         return (await router.view()).spilled_octets

@@ -15,7 +15,7 @@ from forebay.router.settings import RouterSettings
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.common.processes import die_with_parent
-from support.kube.helm_chart import FIRST_RELEASE, LAST_RELEASE
+from support.common.releases import FIRST_RELEASE, LAST_RELEASE
 from support.router.domains import BACKOFF, RETRY
 from support.router.routers import HEARTBEAT, Router
 from support.router.threads import Inbox

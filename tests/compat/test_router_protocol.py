@@ -17,7 +17,7 @@ from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.ports import free_port
 from support.common.prerequisites import missing
-from support.kube.helm_chart import LAST_RELEASE
+from support.common.releases import COMMITS, LAST_RELEASE
 from support.router.routers import HEARTBEAT, Router
 from support.router.threads import Inbox
 
@@ -72,16 +72,17 @@ async def main():
 
 asyncio.run(main())
 """
-CYCLES = [("fe767f64", "alice"), ("7d82d7c8", "alice"), ("7d82d7c8", "zoe"), (LAST_RELEASE, "alice")]
+CYCLES = [("0.5.0", "alice"), ("0.6.0", "alice"), ("0.6.0", "zoe"), (LAST_RELEASE, "alice")]
 
 
 @pytest.fixture(scope="module")
 def released(tmp_path_factory):
     """A directory with the package of the first release."""
-    return unpack("84a5cdb", tmp_path_factory.mktemp("released"))
+    return unpack("0.1.0", tmp_path_factory.mktemp("released"))
 
 
-def unpack(commit, directory):
+def unpack(release, directory):
+    commit = COMMITS[release]
     archive = subprocess.run(["git", "archive", f"{commit}:services"], cwd=CHECKOUT, capture_output=True, check=False)
     if archive.returncode:
         missing("needs the git history")
@@ -183,8 +184,8 @@ async def test_confirmed_and_balanced_sends_work_through_a_released_router(relea
         assert "wait for each other" in alarm.comment
 
 
-@pytest.mark.parametrize(("commit", "name"), [pytest.param(*each, marks=marks_for(each[0])) for each in CYCLES])
-async def test_cycle_with_a_released_thread_ends(code_of, commit, name):
+@pytest.mark.parametrize(("release", "name"), [pytest.param(*each, marks=marks_for(each[0])) for each in CYCLES])
+async def test_cycle_with_a_released_thread_ends(code_of, release, name):
     """Release 0.5.0 ignores probes, and 0.6.0 ranks them by name."""
     inbox = Inbox(stalled=True)
 
@@ -192,11 +193,11 @@ async def test_cycle_with_a_released_thread_ends(code_of, commit, name):
         await inbox(thread, message)
         thread.send(message.sender, "m")
 
-    flow = FlowSettings(max_probe_interval=0.05, block_limit=0.5 if commit == "fe767f64" else 600)
+    flow = FlowSettings(max_probe_interval=0.05, block_limit=0.5 if release == "0.5.0" else 600)
     settings = ProcessSettings(queue=QueueLimits(high=4, low=2), flow=flow, shutdown_timeout=0.1)
     async with current_router() as router, Process.connect(router.address, "current", settings=settings) as process:
         thread = await process.thread(name, echo)
-        async with running(code_of(commit) / "services", ECHO, router.address, name) as old:
+        async with running(code_of(release) / "services", ECHO, router.address, name) as old:
             assert await old.stdout.readline() == b"paused\n"
             for _ in range(8):
                 thread.send("middle", "m")

@@ -1,7 +1,7 @@
 """The queues of set-aside letters, as 0.5.0 first stored them."""
 
 from compat.channels import amqp_channel, bodies
-from integration.store.queueing.test_stored_format import extract
+from support.store.recorded_data import extract
 from support.store.server import StoreServer
 
 

@@ -6,9 +6,9 @@ from importlib import import_module
 
 import pytest
 
-from compat.fixtures import releases_since
 from compat.released_code import marks_for
 from support.common.environment import CHECKOUT
+from support.common.releases import releases_since
 
 pytestmark = pytest.mark.slow
 
@@ -41,7 +41,7 @@ def can_import(module, name):
     return True
 
 
-@pytest.mark.parametrize("release", [pytest.param(each, marks=marks_for(each)) for each in releases_since("fe767f64")])
+@pytest.mark.parametrize("release", [pytest.param(each, marks=marks_for(each)) for each in releases_since("0.5.0")])
 def test_client_has_every_name_that_the_released_package_imports(code_of, release):
     imports = set(client_imports(code_of(release)))
     paths = client_paths(CHECKOUT)

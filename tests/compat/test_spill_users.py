@@ -5,13 +5,14 @@ import time
 import pytest
 
 from compat.backlogs import USERS
-from compat.fixtures import by_tier, extract, releases_since
+from compat.fixtures import by_tier, extract
 from forebay.spill import Spill, SpillSettings
 from support.common.eventually import eventually
+from support.common.releases import releases_since
 from support.peers.valkey import new_valkey
 
 
-@pytest.mark.parametrize("release", by_tier(releases_since("22df7d3c")))
+@pytest.mark.parametrize("release", by_tier(releases_since("0.7.0")))
 async def test_service_renews_its_own_entry_and_counts_the_others(release):
     async def deadlines():
         return {user: int(deadline) for user, deadline in (await valkey.command("HGETALL", USERS)).items()}

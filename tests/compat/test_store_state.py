@@ -131,7 +131,7 @@ def test_consistent_hash_exchange_routes_each_value_to_the_same_queue(server, ch
 
 
 async def test_waiting_dead_letters_are_set_aside_and_reach_no_consumer(server, channel):
-    queue = "amq.set-aside.kept" if server.release == "913130e8" else "amq.set-aside"
+    queue = "amq.set-aside.kept" if server.release == "0.4.0" else "amq.set-aside"
     assert bodies(channel, "jobs") == [b"unacknowledged", b"ready"]
     async with server.client() as store:
 

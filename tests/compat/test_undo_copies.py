@@ -1,7 +1,7 @@
 """Undo copies that are records of the definitions table."""
 
 from forebay.client import LifecycleClient
-from integration.store.queueing.test_stored_format import extract
+from support.store.recorded_data import extract
 from support.store.server import StoreServer
 
 BODIES = [b"small", b"large" * 2000]

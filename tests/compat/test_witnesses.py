@@ -4,8 +4,8 @@ import shutil
 
 import pytest
 
-from integration.store.queueing.test_stored_format import extract
 from support.common.eventually import eventually
+from support.store.recorded_data import extract
 from support.store.server import StoreServer
 
 

@@ -3,10 +3,10 @@
 import pytest
 
 from compat.released_code import older_release
-from compat.test_rolling_upgrade import UpgradedServer
+from compat.upgraded_server import UpgradedServer
 from forebay.client import Store
-from integration.client.test_interrupted_jobs import SETTINGS, LongJobs, cut_and_reconnect
-from integration.client.test_worker import fill, until_empty
+from support.client.job_queues import fill, until_empty
+from support.client.long_jobs import SETTINGS, LongJobs, cut_and_reconnect
 from support.common.eventually import eventually
 from support.common.link_model import duplex
 from support.common.lossy_proxy import TcpProxy
@@ -14,7 +14,7 @@ from support.store.pods import StorePods
 
 pytestmark = pytest.mark.slow
 
-WITHOUT_RESERVATIONS = "22df7d3c"
+WITHOUT_RESERVATIONS = "0.7.0"
 
 
 @older_release

@@ -10,7 +10,7 @@ from support.store.server import StoreServer
 
 VOLUMES = {"primary": "main-0", "mirror": "main-1"}
 """The pod that wrote each volume."""
-DRIFT_RELEASE = "fe767f64"
+DRIFT_RELEASE = "0.5.0"
 """Its mirrors keep what clients have removed, so their volumes are tested together with those of their primaries."""
 
 

@@ -24,17 +24,17 @@ DELIVERIES = (
 )
 CONFLICTS = [
     # Programs of 0.6.0 depend on the opposite, and those of 0.5.0 fail with an error.
-    Conflict("fe767f64", "idle-streams", DELIVERIES, "forebay-heartbeats: off"),
+    Conflict("0.5.0", "idle-streams", DELIVERIES, "forebay-heartbeats: off"),
     Conflict(
-        "fe767f64", "columns", ("protobuf logs: *", "protobuf spans: *", "protobuf sparkplug: *"), "--message-depth 4"
+        "0.5.0", "columns", ("protobuf logs: *", "protobuf spans: *", "protobuf sparkplug: *"), "--message-depth 4"
     ),
     # Programs of 0.5.0 got a wrong result without an error.
-    Conflict("7d82d7c8", "idle-streams", ("*/Publish", "OutfeedService/Offer"), "an empty request"),
-    Conflict("7d82d7c8", "raised-exceptions", ("Node with a missing *",), "wait_for_network=True"),
-    Conflict("7d82d7c8", "raised-exceptions", ("Thread.reply *",), 'on_error="reject"'),
+    Conflict("0.6.0", "idle-streams", ("*/Publish", "OutfeedService/Offer"), "an empty request"),
+    Conflict("0.6.0", "raised-exceptions", ("Node with a missing *",), "wait_for_network=True"),
+    Conflict("0.6.0", "raised-exceptions", ("Thread.reply *",), 'on_error="reject"'),
     # The operator of these releases could not reach the API server of minikube or MicroK8s.
     *(
         Conflict(release, "defaults", ("chart.networkPolicy.apiServerPorts",), "networkPolicy.apiServerPorts")
-        for release in ("fe767f64", "7d82d7c8", "22df7d3c", "69ca4d82", "0aecfc50")
+        for release in ("0.5.0", "0.6.0", "0.7.0", "0.8.0", "0.9.0")
     ),
 ]

@@ -15,7 +15,7 @@ from support.router.threads import Inbox
 
 SECTION = re.compile(r"^Raises:\n((?: .*\n?)+)", re.MULTILINE)
 ENTRY = re.compile(r"^ {4}(\w[\w., ]*):", re.MULTILINE)
-SENTENCE = re.compile(r"Raises (`.*?)(?:\.\s|\.$)", re.DOTALL)
+SENTENCE = re.compile(r"Raises\s+(`.*?)(?:\.\s|\.$)", re.DOTALL)
 NAME = re.compile(r"\b[A-Z]\w*(?:Error|Exception)\b")
 UNASSIGNED = "192.0.2.10"
 """An address for documentation, which no interface has. The nodes only bind it."""

@@ -3,8 +3,10 @@
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import AsyncExitStack, asynccontextmanager
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from unittest.mock import patch
 
 from grpc.aio import EOF, Channel
 from grpc_health.v1.health_pb2 import HealthCheckRequest
@@ -18,6 +20,7 @@ from forebay.pb.router.v1 import router_pb2
 from forebay.pb.router.v1.router_pb2_grpc import RouterServiceStub
 from forebay.pb.store.v1 import store_pb2
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
+from forebay.spill import SpillSettings
 from integration.conduit.service.waiting import wait_for_recovery
 from support.common.harness import InProcessHarness, ServiceHarness
 from support.conduit.server import ConduitServer
@@ -182,5 +185,7 @@ async def _observe(directory: Path) -> dict[str, str]:
 
 def idle_responses() -> dict[str, str]:
     """Return what each RPC has sent."""
-    with TemporaryDirectory() as directory:
+    # Redis runs in real time. With the usual limits, a jump of the clock ends the commands and leases that await it.
+    patient_settings = partial(SpillSettings, connect_timeout=3600, answer_timeout=3600, lease_ttl=3600)
+    with TemporaryDirectory() as directory, patch("forebay.spill.resource.SpillSettings", patient_settings):
         return asyncio.run(_observe(Path(directory)))

@@ -11,6 +11,7 @@ from compat.behavior.exceptions import documented_exceptions, raised_exceptions
 from compat.behavior.idle_streams import idle_responses
 from compat.behavior.upgrade_rights import upgrade_rights
 from compat.fixtures import RELEASES
+from compat.surface import RESOURCE_MODELS, UNDOCUMENTED, package_of
 
 Record = dict[str, str]
 
@@ -31,7 +32,15 @@ def observers(checkout: Path) -> dict[str, Callable[[], Record]]:
 def record_behavior(checkout: Path, target: Path) -> None:
     (target / "behavior").mkdir()
     for kind, observe in observers(checkout).items():
-        (target / "behavior" / f"{kind}.json").write_text(json.dumps(observe(), indent=0, sort_keys=True) + "\n")
+        record = documented_entries(observe())
+        (target / "behavior" / f"{kind}.json").write_text(json.dumps(record, indent=0, sort_keys=True) + "\n")
+
+
+def documented_entries(record: Record) -> Record:
+    """Return a record without the entries of undocumented packages."""
+    # The defaults of the resource models are those of the resources' fields, which the manual documents.
+    omitted = set(UNDOCUMENTED) - {RESOURCE_MODELS}
+    return {name: value for name, value in record.items() if package_of(name) not in omitted}
 
 
 def recorded(release: str, kind: str) -> Record:
