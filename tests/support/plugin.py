@@ -37,6 +37,11 @@ pytest_plugins = [
     )
 ]
 
+# These helpers hold the checks of their tests, so a failure should show the compared values.
+pytest.register_assert_rewrite(
+    "support.kube.admission_policy", "support.spill.spool_model", "support.store.variable_queue_machine"
+)
+
 GC_THRESHOLD = 50_000
 """Net allocations between garbage collections, as in the services."""
 

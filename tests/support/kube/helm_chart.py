@@ -15,6 +15,7 @@ from typing import Any
 
 from support.common.archives import extract_all
 from support.common.environment import CHECKOUT
+from support.common.releases import commit_of
 from support.common.yaml_text import load_yaml_documents
 from support.kube.access import program
 
@@ -23,10 +24,6 @@ KUBERNETES = "1.30.0"
 """The oldest version that the chart supports."""
 MONITORING = "monitoring.coreos.com/v1/ServiceMonitor"
 """The API version passed to Helm to simulate a cluster with the Prometheus CRDs."""
-FIRST_RELEASE, SECOND_RELEASE, THIRD_RELEASE, FOURTH_RELEASE = "84a5cdb", "f5426c90", "8fb472d3", "913130e8"
-"""The commits of versions 0.1.0 to 0.4.0; tests/cluster/released-images.sh appends them to the tags of their images."""
-SIXTH_RELEASE = "7d82d7c8"
-LAST_RELEASE = "0aecfc50"
 
 Values = Mapping[str, Any]
 Body = dict[str, Any]
@@ -64,9 +61,9 @@ def chart_without_schemas() -> Path:
     return chart
 
 
-def chart_of(commit: str, directory: Path) -> Path:
-    """Extract the chart of a commit below `directory`."""
-    content = subprocess.check_output(["git", "-C", CHECKOUT, "archive", commit, "charts/forebay"])
+def chart_of(release: str, directory: Path) -> Path:
+    """Extract the chart of a released version, or of any commit, below `directory`."""
+    content = subprocess.check_output(["git", "-C", CHECKOUT, "archive", commit_of(release), "charts/forebay"])
     with tarfile.open(fileobj=io.BytesIO(content)) as archive:
         extract_all(archive, directory)
     return directory / "charts" / "forebay"

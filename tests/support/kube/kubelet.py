@@ -136,9 +136,12 @@ class Kubelet:
             for pod, address in self._addresses(service):
                 of_pod = [f"{pod}.{name}" for name in of_service] if service["spec"].get("clusterIP") == "None" else []
                 lines.append(" ".join((address, *of_service, *of_pod)))
-        text = "\n".join(lines) + "\n"
-        if text != self.hosts.read_text():
-            self.hosts.write_text(text)
+        old = self.hosts.read_text()
+        # Truncating the file would fail the lookups of that moment, so blank lines overwrite the rest of it.
+        text = ("\n".join(lines) + "\n").ljust(len(old), "\n")
+        if text != old:
+            with self.hosts.open("r+") as file:
+                file.write(text)
 
     def _addresses(self, service: Body) -> list[tuple[str, str]]:
         """Names and addresses of the pods that a Service selects; the ready ones unless it publishes all."""

@@ -98,6 +98,8 @@ class FakeValkey(FakeServer):
         self.link = "online"
         """As a replica, its state in the master's INFO, or "" if it is cut off."""
         self.priority = 100
+        self.announced_port = PORT
+        """As a replica, its port in the master's INFO. A backup has 0."""
         self.offset = 0
         self.unacknowledged = 0
         """As a master, how far its offset is ahead of the last write, as it is after a WAIT."""
@@ -152,7 +154,8 @@ class FakeValkey(FakeServer):
         fields["master_repl_offset"] = self.offset + self.unacknowledged
         for number, each in enumerate(each for each in self.followers if each.is_running and each.link):
             lag = 5 if each.is_frozen else 0
-            fields[f"slave{number}"] = f"ip={each.host},port={PORT},state={each.link},offset={each.offset},lag={lag}"
+            address = f"ip={each.host},port={each.announced_port}"
+            fields[f"slave{number}"] = f"{address},state={each.link},offset={each.offset},lag={lag}"
         return "\r\n".join(f"{name}:{value}" for name, value in fields.items())
 
     def _smembers(self, key):

@@ -250,6 +250,9 @@ class MemorySpool:
 
         await self._run("release", release)
 
+    async def verify(self) -> None:
+        await self._run("verify", lambda: None)
+
     async def append(self, kind: Kind, entries) -> Durable:
         return await self._run("append", lambda: self._append(kind, entries))
 

@@ -1,13 +1,14 @@
 """Which target and which worker run a test."""
 
+import os
 import re
+import subprocess
 
 import pytest
 import yaml
 
-from compat.fixtures import RELEASES
 from support.common.environment import CHECKOUT, TESTS
-from support.kube.helm_chart import LAST_RELEASE
+from support.common.releases import COMMITS, LAST_RELEASE
 from support.suite.scheduling import balance, group_seconds
 from support.suite.selection import mentions
 
@@ -46,9 +47,23 @@ def test_every_extended_target_is_documented():
     assert re.findall(r"^\| `make (\S+)`", section, re.MULTILINE) == words_in("Makefile", r"^EXTENDED := (.*)")
 
 
-def test_ci_upgrades_from_the_last_release():
-    assert words_in("Makefile", r"^LAST_RELEASE := (.*)") == [LAST_RELEASE]
-    assert [*words_in("Makefile", r"^OLDER_RELEASES := (.*)"), LAST_RELEASE] == list(RELEASES)
+def commands_of(*make_arguments):
+    command = ["make", "--dry-run", *make_arguments]
+    return subprocess.check_output(command, cwd=CHECKOUT, env={"PATH": os.environ["PATH"]}, text=True)
+
+
+def test_upgrade_tests_get_the_images_of_every_release():
+    *older, last = COMMITS.values()
+    since_0_4 = older[older.index(COMMITS["0.4.0"]) :]
+    built = re.findall(r"released-images\.sh \S+ ([0-9a-f ]+)", commands_of("test-upgrades"))
+    assert [commits.split() for commits in built] == [[last], older, since_0_4]
+
+
+@pytest.mark.parametrize(
+    ("base", "commit"), [("", COMMITS[LAST_RELEASE]), ("0.1.0", COMMITS["0.1.0"]), ("1234abcd", "1234abcd")]
+)
+def test_base_of_mutation_tests_is_a_version_or_a_commit(base, commit):
+    assert f"--base '{commit}'" in commands_of("mutate", f"BASE={base}")
 
 
 @pytest.mark.parametrize(

@@ -1,7 +1,8 @@
 """A seeded workload for a whole installation under `forebay up`, with a ledger of every message.
 
 Except for mirrors, it uses only commands, manifests and public clients, so that it also runs against another release.
-`AGAINST` names its commit, or the absolute path of a checkout. Seeds with mirrors cannot run against release 0.4.0.
+`AGAINST` names its version or commit, or the absolute path of a checkout.
+Seeds with mirrors cannot run against release 0.4.0.
 `PATIENCE` is the time to wait for a condition (default 240 seconds).
 
 `forebay init` and `forebay import` build the installation, and a seed chooses features such as a limit, retries or a

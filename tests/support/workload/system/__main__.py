@@ -1,4 +1,4 @@
-"""Runs workloads: `python -m support.workload.system FIRST COUNT [DIRECTORY or COMMIT to run instead of this code]`."""
+"""Runs workloads: `python -m support.workload.system FIRST COUNT [DIRECTORY, VERSION or COMMIT to run instead]`."""
 
 import logging
 import os
@@ -21,7 +21,7 @@ PACKAGE_ROOTS = ("services", "spark")
 
 
 def run_against(source: str, first: str, count: str) -> int:
-    """Run the seeds with the services, commands and clients of another checkout, or of a commit."""
+    """Run the seeds with the services, commands and clients of another checkout, a release or a commit."""
     from compat.released_code import extract  # imports pytest
 
     with tempfile.TemporaryDirectory(prefix="release-") as directory:
