@@ -15,7 +15,7 @@ class BusyError(JobError):
 
 
 class AbortedError(JobError):
-    """The input changed during compaction, so nothing was replaced."""
+    """A step of a compaction was abandoned without replacing anything, e.g. because its Redis backlog changed."""
 
 
 class JavaMissingError(JobError):
@@ -24,6 +24,10 @@ class JavaMissingError(JobError):
 
 class SparkFailedError(JobError):
     """Spark or one of its tasks failed. The message gives the cause; Spark's log has the details."""
+
+
+class SparkCancelledError(SparkFailedError):
+    """A Spark job was cancelled. Callers must not repeat its work or continue in another way."""
 
 
 class UnsharedPathError(JobError):

@@ -1,4 +1,8 @@
-"""The tasks that write an archive's files. Their rows enter the JVM only if the table has SQL to evaluate."""
+"""Defines the Spark tasks that write an archive's files.
+
+The tasks process rows in Python. Rows pass through the JVM only if Spark SQL must evaluate the table's computed columns
+or constraints.
+"""
 
 import operator
 import pickle
@@ -30,10 +34,10 @@ from forebay_spark.archive.sources import Source
 from forebay_spark.connector.partitions import RangePartition, read_partition
 from forebay_spark.connector.replay_marks import ReplayMarks
 from forebay_spark.connector.schema import DEAD_LETTER
-from forebay_spark.errors import JobError, SparkFailedError
+from forebay_spark.errors import JobError, SparkCancelledError, SparkFailedError
 from forebay_spark.runtime.connect import Py4JError, has_jvm
 from forebay_spark.runtime.locations import Location
-from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
+from forebay_spark.runtime.spark_errors import SPARK_FAILURES, is_cancellation, root_cause
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -42,14 +46,21 @@ T = TypeVar("T")
 
 
 class SparkStoppedError(JobError):
-    """The session has ended, so no task can ever run again."""
+    """The Spark session has stopped, so no task can ever run again."""
+
+
+INTERRUPTIONS = (SparkCancelledError, SparkStoppedError)
+"""The errors that abort a whole operation, even one that would continue after a failed task."""
 
 
 class TaskRunner(Protocol):
-    """Runs tasks, possibly more than once, and returns one result of each, in order."""
+    """Runs a list of tasks, and returns their results in the same order.
+
+    A task may be executed more than once, but only one of its results is returned.
+    """
 
     def __call__(self, tasks: Sequence[Callable[[], T]], /) -> list[T]:
-        """Run the tasks. Raises `ForebayError` or `OSError`."""
+        """Call each task function, and return the results. Raises `ForebayError` or `OSError`."""
 
 
 def run_here(tasks: Sequence[Callable[[], T]]) -> list[T]:
@@ -64,7 +75,7 @@ class SparkRunner:
     spark: "SparkSession"
 
     def __call__(self, tasks: Sequence[Callable[[], T]]) -> list[T]:
-        """Run the tasks as one Spark job. Raises `SparkFailedError` or `SparkStoppedError`."""
+        """Run the tasks as one Spark job. Raises `SparkFailedError` or one of `INTERRUPTIONS`."""
         with task_errors(self.spark):
             if not has_jvm(self.spark):
                 return _run_as_frame(self.spark, tasks)
@@ -81,23 +92,25 @@ def _run_as_frame(spark: "SparkSession", tasks: Sequence[Callable[[], T]]) -> li
             yield pa.RecordBatch.from_pylist([row | {"data": pickle.dumps(result)}])
 
     rows = pa.table({"number": range(len(tasks)), "data": list(map(cloudpickle.dumps, tasks))})
-    # From a single partition, the rows are dealt out evenly.
-    frame = spark.createDataFrame(rows).coalesce(1).repartition(len(tasks))
+    # With as many ranges as numbers, each row gets its own task. `repartition` would leave half of them empty.
+    frame = spark.createDataFrame(rows).repartitionByRange(len(tasks), "number")
     results = sorted(frame.mapInArrow(run, "number long, data binary").collect())
     return [pickle.loads(data) for _, data in results]  # noqa: S301 - written by our own tasks
 
 
 @contextmanager
 def task_errors(spark: "SparkSession") -> Iterator[None]:
-    """Convert the failure of a Spark job to `SparkFailedError` or `SparkStoppedError`."""
+    """Convert the failure of a Spark job to `SparkFailedError` or one of `INTERRUPTIONS`."""
     try:
         yield
     except SPARK_FAILURES as error:
-        raise (SparkStoppedError if has_stopped(spark) else SparkFailedError)(root_cause(error)) from error
+        if has_stopped(spark):
+            raise SparkStoppedError(root_cause(error)) from error
+        raise (SparkCancelledError if is_cancellation(error) else SparkFailedError)(root_cause(error)) from error
 
 
 def has_stopped(spark: "SparkSession") -> bool:
-    """Return whether a session was stopped, or its JVM has died."""
+    """Return whether a Spark session was stopped, or its JVM has died."""
     if not has_jvm(spark):
         return bool(getattr(spark, "is_stopped", False))
     try:
@@ -107,18 +120,18 @@ def has_stopped(spark: "SparkSession") -> bool:
 
 
 class RowTask(ABC, Generic[T]):
-    """A task in two halves, between which Spark SQL can change the rows."""
+    """A task with separate read and write steps, between which Spark SQL can change the rows."""
 
     @abstractmethod
     def read(self) -> Iterator[pa.RecordBatch]:
-        """Yield the rows."""
+        """Read the task's input, and yield it as Arrow record batches. This is the task's first step."""
 
     @abstractmethod
     def write(self, batches: Iterable[pa.RecordBatch]) -> T:
-        """Store the rows, and return the task's result."""
+        """Write the record batches to the task's output, and return the task's result. This is its last step."""
 
     def __call__(self) -> T:
-        """Run both halves."""
+        """Run the whole task by passing the output of `read` directly to `write`, without Spark SQL."""
         return self.write(self.read())
 
 
@@ -133,7 +146,7 @@ class Written(NamedTuple):
 
 @dataclass(frozen=True)
 class WriteTask(RowTask[Written]):
-    """Copies a range of a queue to new files."""
+    """A task that reads a range of a queue's messages from a Store, and writes them to new Parquet files."""
 
     source: Source
     incarnation: str
@@ -142,17 +155,20 @@ class WriteTask(RowTask[Written]):
     target: Target
     file_bytes: int
     rejected: Location
-    """The directory for the rows that the table does not admit."""
+    """The directory for the rows that violate a constraint of the Delta table."""
     skipped: ReplayMarks
-    """The marks of the messages to omit."""
+    """Recognizes the messages that were replayed from this archive, so that they are not archived again."""
 
     def read(self) -> Iterator[pa.RecordBatch]:
-        """Yield the messages with their typed fields. The driver accounts for missing ones. Raises `ServiceError`."""
+        """Read the task's messages from the Store, and yield them as rows of the archive.
+
+        Missing messages cause no error here, because the driver counts them. Raises `ServiceError`.
+        """
         for page in read_partition(self.source.endpoint, self.partition, fail_on_loss=False):
             yield from message_rows(page, self.rows, self.source.store, self.incarnation)
 
     def write(self, batches: Iterable[pa.RecordBatch]) -> Written:
-        """Write the files. Raises `OSError`."""
+        """Write batches of messages to new Parquet files, and return those files with counts. Raises `OSError`."""
         figures: Counter[str] = Counter()
         largest = 0
         columns = file_schema(self.rows.schema) if self.rows else PARQUET_FILE_SCHEMA
@@ -184,7 +200,10 @@ class WriteTask(RowTask[Written]):
 def without_replays(
     batches: Iterable[pa.RecordBatch], marks: ReplayMarks, schema: pa.Schema, figures: Counter[str]
 ) -> Iterator[pa.RecordBatch]:
-    """Yield the rows that are no replay's copies, and count the others."""
+    """Yield the rows, except the messages that were replayed from this archive.
+
+    The number of skipped rows is added to `figures` as `replaysSkipped`.
+    """
     dead_letter_column = optional_fields(schema)[DEAD_LETTER].name
     for rows in batches:
         replayed = marks.find_copies(rows, dead_letter_column)
@@ -196,7 +215,10 @@ def without_replays(
 def message_rows(
     page: pa.RecordBatch, rules: TableRows | None, store: str, incarnation: str
 ) -> Iterable[pa.RecordBatch]:
-    """Add the date to a page of messages, and for a table also their source and their typed fields."""
+    """Add the date column to a page of messages.
+
+    For a Delta table, also add the columns that identify their origin and those parsed from their bodies.
+    """
     page = page.append_column("date", utc_dates(page["timestamp"]))
     if rules is None:
         return [page]
@@ -208,7 +230,10 @@ def message_rows(
 
 @dataclass(frozen=True)
 class MergeTask:
-    """Copies files into one. If they are given in the order of their batches, it is sorted by position."""
+    """A task that merges several Parquet files of an archive into one.
+
+    If the inputs are listed in the order in which they were archived, the output is sorted by queue position.
+    """
 
     inputs: Sequence[Location]
     schema: pa.Schema
@@ -216,7 +241,10 @@ class MergeTask:
     target: Target
 
     def __call__(self) -> WrittenFile:
-        """Run the task. Raises `ArchiveError` or `OSError`."""
+        """Merge the input files into one Parquet file, and return its description.
+
+        Raises `ArchiveError` or `OSError`.
+        """
         file_system, expected = self.target.files.open(), 0
         schema = self._output_schema(file_system)
         # The first pass copies the highest priority level, whose positions are the lowest, and finds the others.
@@ -234,17 +262,23 @@ class MergeTask:
         return writer.written[0]
 
     def _output_schema(self, file_system: Any) -> pa.Schema:
-        """Add the optional columns that an input has. A table's schema already has them."""
+        """Return the schema of the merged file: `schema`, plus any optional columns found in the input files.
+
+        For a Delta table, `schema` already includes the optional columns.
+        """
         found: set[str] = set()
         for location in self.inputs if self.schema == PARQUET_FILE_SCHEMA else ():
             with open_parquet(self.target.files, file_system, location) as file:
                 found.update(file.schema_arrow.names)
         return pa.schema(
-            [*self.schema, *(each for each in optional_fields(self.schema).values() if each.name in found)]
+            [*self.schema, *(field for field in optional_fields(self.schema).values() if field.name in found)]
         )
 
     def _copy_level(self, file: pq.ParquetFile, level: int, writer: FileWriter, schema: pa.Schema) -> set[int]:
-        """Copy the rows of one level. In the first pass, return the file's other levels."""
+        """Copy the rows of one priority level from a file to `writer`.
+
+        If `level` is 0, return the other levels that occur in the file. Otherwise return an empty set.
+        """
         found = set()
         for batch in read_batches(file):
             rows = pa.table(conform(batch, schema))

@@ -1,7 +1,8 @@
-"""Compact a backlog that is too large for one task.
+"""Compacts a backlog that is too large for one Spark task.
 
-DataFrame operations on the `forebay.spill` data source find the same changes as `compaction.find_changes`. Only those
-changes reach the tasks that rewrite the segments. The tasks then share the packing, and the driver commits their work.
+The entries to drop or update are found with DataFrame operations on the `forebay.spill` data source. The result is the
+same as that of `compaction.find_changes`. The tasks that rewrite the Redis streams receive only this list of changes.
+Finally, several tasks compress the backlog, and the driver commits their output.
 """
 
 import pickle
@@ -32,28 +33,37 @@ from forebay_spark.compaction.rewriter import (
 from forebay_spark.compaction.stats import CompactionStats
 from forebay_spark.compaction.survey import Summary, examine_articles, summarize
 from forebay_spark.compaction.tokens import HEADER, OMITTED, SEQ
-from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
+from forebay_spark.runtime.spark_errors import SPARK_FAILURES, is_cancellation, root_cause
 from forebay_spark.sources.spill import FORMAT, SpillSource
 
 READ_COLUMNS = ("kind", "segment", "position", "appended", "arrival", "seq", "tries", "entry")
 ORDER = ("arrival", "seq", "position")
 BUCKET_MS = 10_000
-"""Arrival times are grouped into buckets of this length, so that no task has to sort a whole backlog."""
+"""Width in milliseconds of the buckets into which entries are grouped by arrival time.
+
+Each bucket is sorted separately, so that no task has to sort a whole backlog.
+"""
 
 T = TypeVar("T")
 R = TypeVar("R")
 
 
 class SegmentRun(NamedTuple):
-    """Consecutive segments of one kind, which one task rewrites."""
+    """Consecutive Redis streams of one kind (backlog or deferred), which one Spark task rewrites."""
 
     first_position: int
-    """Number of entries of that kind before the first segment."""
+    """The index of this group's first entry among all entries of its kind.
+
+    An Outfeed keeps two kinds of entries for a peer: backlog and deferred.
+    """
     segments: tuple[Input, ...]
 
 
 def compact_split(spark: SparkSession, owner: str, task: CompactionTask) -> CompactionStats:
-    """Compact one owner. A failure is reported in the statistics."""
+    """Compact one large backlog with many tasks.
+
+    A failure is reported in the statistics, but a cancellation raises Spark's exception.
+    """
     spark.dataSource.register(SpillSource)
     with task.location.connect() as compactor:
         examined = examine_articles(
@@ -76,7 +86,7 @@ def _summarize(spark: SparkSession, task: CompactionTask, segments: Sequence[Inp
             return summarize(compactor, run.segments, task.limits)
 
     tasks = task.concurrency * PIECES_PER_CORE
-    runs = list(_runs_of(segments, min(task.task_bytes, sum(each.bytes for each in segments) // tasks)))
+    runs = list(_runs_of(segments, min(task.task_bytes, sum(seg.bytes for seg in segments) // tasks)))
     # Several jobs, because the first finding ends the survey, and Spark limits the results of one job.
     for start in range(0, len(runs), 2 * tasks):
         yield from _run_tasks(spark, read, runs[start : start + 2 * tasks])
@@ -86,11 +96,16 @@ def _run_tasks(spark: SparkSession, work: Callable[[T], R], items: Sequence[T]) 
     try:
         return spark.sparkContext.parallelize(items, len(items)).map(work).collect()
     except SPARK_FAILURES as error:
+        if is_cancellation(error):
+            raise
         raise SpillError(root_cause(error)) from error
 
 
 def segment_runs(plan: Plan, max_bytes: int) -> Iterator[SegmentRun]:
-    """Divide a plan's inputs into runs of at most `max_bytes`. A larger segment is a run of its own."""
+    """Divide the Redis streams to compact into groups of consecutive streams, of up to `max_bytes` each.
+
+    A stream that is larger than that forms a group of its own.
+    """
     for kind in KINDS:
         yield from _runs_of(plan.of(kind), max_bytes)
 
@@ -98,9 +113,9 @@ def segment_runs(plan: Plan, max_bytes: int) -> Iterator[SegmentRun]:
 def _runs_of(segments: Sequence[Input], max_bytes: int) -> Iterator[SegmentRun]:
     run = SegmentRun(0, ())
     for segment in segments:
-        if run.segments and sum(each.bytes for each in run.segments) + segment.bytes > max_bytes:
+        if run.segments and sum(seg.bytes for seg in run.segments) + segment.bytes > max_bytes:
             yield run
-            run = SegmentRun(run.first_position + sum(each.entries for each in run.segments), ())
+            run = SegmentRun(run.first_position + sum(seg.entries for seg in run.segments), ())
         run = run._replace(segments=(*run.segments, segment))
     if run.segments:
         yield run
@@ -124,13 +139,19 @@ def _attempt(spark: SparkSession, task: CompactionTask, plan: Plan) -> Attempt:
         finally:
             entries.unpersist()
     except SPARK_FAILURES as error:
+        if is_cancellation(error):
+            raise
         return Attempt(CompactionStats(), root_cause(error))
     attempts = (pickle.loads(row.attempt) for row in rows)  # noqa: S301 written by our own tasks
     return combine([Attempt(CompactionStats(corrupt=corrupt)), *attempts])
 
 
 def _read(spark: SparkSession, task: CompactionTask, plan: Plan, runs: Sequence[SegmentRun]) -> DataFrame:
-    """Return a row per entry with its `run`, and its `position` among all entries of its kind."""
+    """Return a DataFrame with one row for each Redis entry in a compaction plan.
+
+    The column `run` is the index of the item of `runs` that contains the entry. `position` is the entry's index,
+    counted separately for backlog entries and deferred entries.
+    """
     places: list[Mapping[str, int]] = []
     for number, (start, segments) in enumerate(runs):
         for segment in segments:
@@ -140,7 +161,7 @@ def _read(spark: SparkSession, task: CompactionTask, plan: Plan, runs: Sequence[
     entries = reader.options(**task.location.options(), plan=serialize_plan(plan)).load()
     message_id = sf.substring("entry", HEADER.itemsize + 1, 2**31 - 1)
     is_omitted = sf.substring(message_id, 1, 1) == sf.lit(OMITTED)
-    # As `tokens.identity`.
+    # This mirrors `tokens.identity`.
     identity = sf.when(is_omitted, sf.concat(sf.lit(OMITTED), sf.substring("entry", 1, SEQ.stop))).otherwise(message_id)
     return entries.join(sf.broadcast(spark.createDataFrame(pa.Table.from_pylist(places))), "segment").select(
         *("kind", "run", "appended", "arrival", "seq", "tries"),
@@ -153,7 +174,11 @@ def _read(spark: SparkSession, task: CompactionTask, plan: Plan, runs: Sequence[
 
 
 def _mark_expired_and_duplicates(entries: DataFrame, oldest: int | None) -> DataFrame:
-    """Add `reason`, and merge the tries and append times of duplicates into the entry that arrived first."""
+    """Add the column `reason`, which marks the entries to drop because they are expired or duplicates.
+
+    Among duplicates, the entry that arrived first is kept. It gets their highest attempt count and their earliest
+    append time.
+    """
     entries = entries.withColumn("expired", sf.col("valid") & (sf.col("arrival") < (oldest or 0)))
     copies = Window.partitionBy("kind", "message_id", "expired").orderBy(*ORDER)
     reason = (
@@ -171,7 +196,10 @@ def _mark_expired_and_duplicates(entries: DataFrame, oldest: int | None) -> Data
 
 
 def _mark_excess(entries: DataFrame, max_bytes: int) -> DataFrame:
-    """Mark the oldest remaining entries of each kind, until the rest fits into `max_bytes`."""
+    """Mark the oldest entries to be dropped, until the remaining ones fit into `max_bytes`.
+
+    The limit applies separately to backlog entries and to deferred entries.
+    """
     kept = sf.when(sf.col("reason") == KEEP, sf.col("size")).otherwise(0)
     entries = entries.withColumns(
         {
@@ -188,13 +216,20 @@ def _mark_excess(entries: DataFrame, max_bytes: int) -> DataFrame:
 
 
 def _older(group: Sequence[str], order: Sequence[str]) -> Column:
-    """Return the droppable bytes that precede each row in its group."""
+    """Return a Spark column with the running total of the `droppable` bytes in all earlier rows.
+
+    The rows are partitioned by the columns `group` and sorted by `order`. The current row is not included.
+    """
     window = Window.partitionBy(*group).orderBy(*order).rowsBetween(Window.unboundedPreceding, Window.currentRow)
     return sf.sum("droppable").over(window) - sf.col("droppable")
 
 
 def _changes(entries: DataFrame) -> DataFrame:
-    """Return the changed entries, and the first of each segment, so that runs without changes are merged too."""
+    """Return the backlog entries to drop or update, plus the first entry of each Redis stream.
+
+    The first entries ensure that every group of streams reaches a rewriting task. Small streams are thus merged even if
+    none of their entries changes.
+    """
     dropped = sf.col("reason") != KEEP
     # Kept entries sort first, so an article that one of them still refers to is not released.
     is_first = sf.row_number().over(Window.partitionBy("kind", "seq").orderBy("reason", *ORDER)) == 1

@@ -1,4 +1,4 @@
-"""Extract a one-line cause from Spark's exceptions."""
+"""Extract a one-line cause from Spark's exceptions, and tell a cancellation from a failure."""
 
 import re
 from pathlib import Path
@@ -15,9 +15,19 @@ SPARK_FAILURES = (PySparkException, Py4JJavaError)
 _PYTHON_ERROR = re.compile(r"^(?:\w+\.)*(\w+Error: .*)$", re.MULTILINE)
 """Matches the last line of a Python traceback."""
 _JAVA_ERROR = re.compile(r"\AAn error occurred while calling .*\n: (.*)")
-"""Matches the exception behind Py4J's first line, which names only the method."""
+"""Extracts the Java exception from a Py4J error text.
+
+The exception is on the second line; the first line only names the method that was called.
+"""
 _JAVA_CAUSE = re.compile(r"^Caused by: (.*)$", re.MULTILINE)
 _MISSING_FILE = re.compile(r"\[FAILED_READ_FILE\.FILE_NOT_EXIST\].*? ([a-z][a-z0-9]*:/\S+)\.\s")
+_CANCELLED = re.compile(r"\[(SPARK_JOB_CANCELLED|OPERATION_CANCELED)\]|cancelled because SparkContext was shut down")
+
+
+def is_cancellation(error: Exception) -> bool:
+    """Return whether a Spark exception means that a job was cancelled, or an operation of Spark Connect interrupted."""
+    # The text includes the causes, so it also shows a cancellation that Spark has wrapped in another exception.
+    return bool(_CANCELLED.search(str(error)))
 
 
 def root_cause(error: Exception) -> str:

@@ -17,10 +17,11 @@ from forebay.spill.keys import Kind
 from forebay_spark.compaction.owners import compact_owners
 from forebay_spark.jobs import compact_spill
 from forebay_spark.runtime.result import JobResult
+from forebay_spark.runtime.spark_errors import SPARK_FAILURES
 from support.common.environment import SCALE
 from support.common.eventually import eventually
 from support.peers.valkey import Valkey
-from support.spark.jobs import run_job
+from support.spark.jobs import cancelled_jobs, run_job
 from support.spill.contents import UID, Contents, entries, fill, token
 from support.spill.strategies import EPOCH
 
@@ -117,3 +118,12 @@ async def test_compaction_is_atomic_and_can_be_rerun_after_redis_is_killed(spark
 
     assert run(spark, valkey).failures == ()
     assert all_or_nothing(filled) == len(OWNERS)
+
+
+@pytest.mark.parametrize("has_survey", [True, False], ids=["survey", "rewrite"])
+def test_cancellation_ends_the_compaction_of_large_backlogs(spark, filled, valkey, monkeypatch, has_survey) -> None:
+    if not has_survey:
+        monkeypatch.setattr("forebay_spark.compaction.split._summarize", lambda *_: iter([None]))
+    with cancelled_jobs(spark), pytest.raises(SPARK_FAILURES, match="SPARK_JOB_CANCELLED"):
+        run_job(spark, "compact-spill", "--uid", UID, "--url", valkey.url, "--task-bytes", "20KB")
+    assert all_or_nothing(filled) == 0

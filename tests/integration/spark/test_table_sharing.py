@@ -18,11 +18,12 @@ from forebay_spark.archive.delta.log import DeltaLog, create_table
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.progress import QueueLayout
 from forebay_spark.archive.tasks import run_here
-from forebay_spark.errors import OptionError
+from forebay_spark.errors import OptionError, SparkCancelledError
 from forebay_spark.runtime.locations import Location
 from support.common.environment import CHECKOUT
 from support.spark.archive_files import row, write_rows
 from support.spark.archives import committed_files, run_archive
+from support.spark.jobs import cancelled_jobs
 from support.spark.tables import before_first_commit
 
 pytestmark = pytest.mark.slow
@@ -88,6 +89,14 @@ def test_deletion_searches_many_rows_on_the_executors(spark, table, monkeypatch)
             delete_rows(str(table.path), "n IS NULL", spark=spark)
         assert delete_rows(str(table.path), "CAST(body AS STRING) LIKE '%1%'", spark=spark) == 2
     assert table.rows("body") == [(b'{"n": 2}',), (b'{"n": 3}',)]
+
+
+def test_deletion_whose_search_is_cancelled_does_not_go_on_without_the_executors(spark, table, monkeypatch):
+    monkeypatch.setattr("forebay_spark.archive.erasure.scanning.MIN_ROWS", 1)
+    table.publish({"n": 1}, {"n": 2})
+    table.archive("--schema", "n INT")
+    with cancelled_jobs(spark), pytest.raises(SparkCancelledError, match="SPARK_JOB_CANCELLED"):
+        delete_rows(str(table.path), "n = 1", spark=spark, dry_run=True)
 
 
 def test_each_batch_is_divided_among_the_cores_that_spark_has_then(table, monkeypatch):

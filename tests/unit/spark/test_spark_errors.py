@@ -1,7 +1,7 @@
 import pytest
 from pyspark.errors import PySparkException
 
-from forebay_spark.runtime.spark_errors import root_cause
+from forebay_spark.runtime.spark_errors import is_cancellation, root_cause
 
 TRACEBACK = """Job aborted due to stage failure: Task 0 failed
 Traceback (most recent call last):
@@ -37,3 +37,16 @@ def test_a_missing_file_means_a_missing_volume_only_if_the_driver_has_it(tmp_pat
     assert "was removed after it was listed" in root_cause(PySparkException(text))
     file.touch()
     assert "mount the same volume" in root_cause(PySparkException(text))
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        (f"{CALL}: org.apache.spark.SparkException: [SPARK_JOB_CANCELLED] Job 3 cancelled SQLSTATE: XXKDA", True),
+        ("(org.apache.spark.SparkSQLException) [OPERATION_CANCELED] Operation has been canceled.", True),
+        (f"{CALL}: org.apache.spark.SparkException: Job 3 cancelled because SparkContext was shut down", True),
+        (TRACEBACK.replace("Redis is away", "the call was cancelled"), False),
+    ],
+)
+def test_cancellation_is_distinguished_from_a_failed_task(text: str, expected: bool) -> None:
+    assert is_cancellation(PySparkException(text)) is expected

@@ -1,9 +1,13 @@
-"""Deletes rows from a table and from its rejected rows, beside running jobs."""
+"""Deletes rows from an archive's Delta table, even while other jobs are writing to it.
+
+Matching rows are also deleted from the separate files that hold rows which violated a table constraint.
+"""
 
 import logging
 from typing import TYPE_CHECKING
 
-from forebay_spark.errors import OptionError
+from forebay.util.plurals import Count
+from forebay_spark.errors import OptionError, SparkCancelledError
 from forebay_spark.runtime.locations import Location
 
 if TYPE_CHECKING:
@@ -20,9 +24,12 @@ def delete_rows(
     dry_run: bool = False,
     force: bool = False,
 ) -> int:
-    """Delete the rows that match a condition, including those that a constraint has kept out of the table.
+    """Delete the rows that match a SQL condition from an archive's Delta table.
 
-    It logs a warning if the condition is outside the manual's checked language, or may miss rows that have its values.
+    Matching rows are also deleted from the files that hold the rows which violated a table constraint.
+
+    A warning is logged if the condition uses SQL outside the subset that the manual lists. A warning is also logged if
+    the condition may miss rows that contain the values it searches for.
 
     Args:
         table: The path or URI of an archive's Delta table.
@@ -30,14 +37,17 @@ def delete_rows(
         spark: A session whose executors search and rewrite the files. Its settings for S3 apply, except with Spark
             Connect. Without a session, this process does the work.
         dry_run: Only count the matching rows that are in the table, and log the warnings.
-        force: Also delete the rows that match only because no backfill has filled a column from their bodies.
+        force: Also delete the rows that match only because a column is still empty in them. Such rows were archived
+            before the column was added, and no backfill has filled it from their message bodies yet.
 
     Returns:
         The number of deleted rows.
 
     Raises:
-        OptionError: The condition is empty, the table is no archive, or a backfill would spare a matching row.
+        OptionError: The condition is empty, the table is not an archive, or `force` is not set and a row would no
+            longer match after a backfill.
         BusyError: Other writers keep committing first.
+        SparkFailedError: A Spark job of the call was cancelled, or could not rewrite a file.
         OSError: The location cannot be accessed, or the condition is invalid.
     """
     # Every task imports this package, and few need deltalake.
@@ -75,5 +85,9 @@ def delete_rows(
     with delta_log.latest() as latest:
         if not dry_run:
             count += RejectedRows(destination.storage, destination.root).delete(latest, Deletion(condition))
-        review_older_rows(destination, latest, condition)
+        try:
+            review_older_rows(destination, latest, condition)
+        except SparkCancelledError as error:
+            deleted = Count(0 if dry_run else count, "row was", "rows were")
+            raise SparkCancelledError(f"{deleted} deleted before the cancellation: {error}") from error
     return count

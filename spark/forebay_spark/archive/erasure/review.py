@@ -1,4 +1,4 @@
-"""Warns of the reasons why the condition of a deletion may select other rows than its author means."""
+"""Warns if the SQL condition of a deletion may not select the rows that the user means."""
 
 import logging
 from collections.abc import Iterator, Sequence
@@ -20,6 +20,7 @@ from forebay_spark.archive.erasure.row_filter import StoredFile, read_chunks
 from forebay_spark.archive.erasure.scanning import scan
 from forebay_spark.archive.schemas.history import SchemaHistory
 from forebay_spark.archive.table import TableFile, table_files, table_schema
+from forebay_spark.archive.tasks import INTERRUPTIONS
 from forebay_spark.storage import ArrowFiles
 
 log = logging.getLogger(__name__)
@@ -38,7 +39,7 @@ OTHER_READINGS = {
 
 
 def review_condition(destination: Destination, table: DeltaTable, condition: str) -> None:
-    """Log the warnings about its meaning. Raises `ConditionError` for an invalid condition."""
+    """Log warnings if a condition may not select the intended rows. Raises `ConditionError` if it is invalid."""
     schema = table_schema(table)
     doubts = find_doubts(schema, condition)
     if doubts.unchecked:
@@ -63,7 +64,11 @@ def review_condition(destination: Destination, table: DeltaTable, condition: str
 
 
 def review_selection(destination: Destination, table: DeltaTable, files: Sequence[TableFile], condition: str) -> str:
-    """Return why a backfill should precede the deletion, or "". Warn of selected rows for which that is unknown."""
+    """Check whether a DELETE condition matches some rows only because a column was never filled in for them.
+
+    This happens if the column was added later and no backfill has computed it from the message bodies. Return an error
+    text in that case, or else "". Log a warning for matching rows whose correct value cannot be determined.
+    """
     with _failure_as_warning("a backfill would spare some of the selected rows"):
         history = SchemaHistory.from_properties(table.metadata().configuration)
         preview = BackfillPreview(table_schema(table), history, condition).run(destination, files)
@@ -93,6 +98,8 @@ def _warn_of_rows(warning: str, count: int) -> None:
 def _failure_as_warning(question: str = "the condition misses rows") -> Iterator[None]:
     try:
         yield
+    except INTERRUPTIONS:
+        raise
     except Exception as error:  # noqa: BLE001 - a review reads files and bodies that the deletion does not need
         log.warning("cannot tell whether %s: %s", question, str(error) or type(error).__name__)
 
@@ -108,7 +115,10 @@ def _count_differing(
 
 @_failure_as_warning()
 def review_older_rows(destination: Destination, table: DeltaTable, condition: str) -> None:
-    """Warn of the rows that are older than a column of the condition. This parses bodies, so delete the rows first."""
+    """Warn if a deletion may have missed rows archived before a column in its condition existed.
+
+    The check parses message bodies, so call it after the deletion.
+    """
     history = SchemaHistory.from_properties(table.metadata().configuration)
     files = table_files(table, destination.root)
     unfilled, undecided = count_older_rows(destination, history, files, used_names(condition))

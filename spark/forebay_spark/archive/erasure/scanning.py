@@ -1,7 +1,8 @@
-"""Examines the rows of many files on the executors, and those of a few on the driver.
+"""Runs a function over a table's files: on the executors for many rows, or on the driver for few.
 
-The driver also examines the files of every task that fails. Executors therefore need no deltalake, and an error is the
-same as without a session.
+If a task fails, the driver processes that task's files itself. The scan therefore works even if the executors lack the
+deltalake package, and it raises the same errors as it would without Spark. If the Spark job is cancelled, the scan
+stops instead.
 """
 
 import logging
@@ -12,20 +13,30 @@ from typing import NamedTuple, TypeVar
 
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.table import TableFile
+from forebay_spark.archive.tasks import INTERRUPTIONS
 from forebay_spark.errors import SparkFailedError
 from forebay_spark.storage import ArrowFiles
 
 T = TypeVar("T")
 Examine = Callable[[ArrowFiles, Sequence[TableFile]], Iterator[T]]
-"""Yields its findings in some files. It must be picklable."""
+"""A function that `scan` runs on a group of the table's data files, and that yields results.
+
+It must be picklable, because it may run on an executor.
+"""
 
 MIN_ROWS = 2_000_000
-"""The driver examines fewer rows itself, because workers need seconds to start."""
+"""Minimum number of rows for a scan on the executors. The driver scans fewer itself, since workers start slowly."""
 TASK_ROWS = 2_000_000
 BYTES_PER_ROW = 100
-"""A file of larger rows counts as its size divided by this."""
+"""Assumed size of a row in bytes, for dividing files among tasks.
+
+A file counts as its number of rows, or as its size divided by this value if that is more.
+"""
 TASKS_PER_CORE = 8
-"""The tasks of one Spark job, which share their credentials."""
+"""Maximum number of tasks per core in one Spark job.
+
+A larger scan runs as several jobs, and each job gets current storage credentials.
+"""
 
 log = logging.getLogger(__name__)
 
@@ -36,7 +47,7 @@ class _Outcome(NamedTuple):
 
 
 def scan(destination: Destination, files: Sequence[TableFile], examine: Examine[T]) -> Iterator[T]:
-    """Yield the findings of `examine`, in the order of the files. Raises what that raises."""
+    """Run `examine` on the files, and yield its findings in file order. Its errors propagate."""
     rows = sum(map(_weight, files))
     if rows < MIN_ROWS or not destination.spark or destination.driver_files:
         yield from examine(destination.arrow_files(), files)
@@ -58,7 +69,7 @@ def _weight(file: TableFile) -> int:
 
 
 def _groups(files: Sequence[TableFile], rows: float) -> Iterator[list[TableFile]]:
-    """Divide files into consecutive groups, each of which ends once it has about that many rows."""
+    """Divide files into consecutive groups of about `rows` rows each."""
     group = []
     size = 0
     for file in files:
@@ -83,6 +94,8 @@ def _run(destination: Destination, groups: Sequence[Sequence[TableFile]], examin
     access = destination.arrow_files()
     tasks = [partial(attempt, pickle.dumps(partial(examine, access, group))) for group in groups]
     try:
-        return [_Outcome(*each) for each in destination.run_tasks(tasks)]
+        return [_Outcome(*result) for result in destination.run_tasks(tasks)]
+    except INTERRUPTIONS:
+        raise
     except SparkFailedError as error:
         return [_Outcome(problem=str(error))] * len(groups)

@@ -14,15 +14,14 @@ from forebay_spark.archive import delete_rows
 from forebay_spark.archive.destination import Destination
 from forebay_spark.archive.erasure import backfill_preview, older_rows, scanning
 from forebay_spark.archive.table import TableFile
-from forebay_spark.errors import JobError, SparkFailedError
+from forebay_spark.errors import JobError, SparkCancelledError, SparkFailedError
 from forebay_spark.runtime.locations import Location
 from support.common.environment import SEED, examples
 from support.spark.archive_files import row
 from support.spark.archives import table_rows
+from support.spark.evolved_tables import FIRST, SECOND, create, create_random_table, order
 from support.spark.random_conditions import Generator
 from support.suite.cases import long_except
-from unit.spark.archive.test_condition_language import create_random_table
-from unit.spark.archive.test_older_rows import FIRST, SECOND, create, order
 
 pytestmark = pytest.mark.usefixtures("without_syncs")
 
@@ -93,6 +92,50 @@ def test_warnings_and_refusals_are_the_same_in_tasks(tmp_path, caplog, monkeypat
     assert outcome == erase(table, condition, caplog)
     assert expected in str(outcome)
     assert executors.jobs
+
+
+class CancellingExecutors(FakeExecutors):
+    """Reports the job with a given number as cancelled, and runs all others."""
+
+    def __init__(self, number):
+        super().__init__()
+        self.number = number
+
+    def __call__(self, tasks):
+        if len(self.jobs) == self.number:
+            self.jobs.append(None)
+            raise SparkCancelledError("Job cancelled")
+        return super().__call__(tasks)
+
+
+@pytest.mark.slow_except("by a column")
+@pytest.mark.parametrize(
+    "condition",
+    [
+        pytest.param("customer = 42 OR position = 1", id="by a column"),
+        "customer IS NULL",
+        "CAST(body AS STRING) LIKE '%42%'",
+    ],
+)
+def test_cancelling_any_job_ends_the_deletion_and_the_error_reports_deleted_rows(tmp_path, caplog, condition):
+    (table := tmp_path / "table").mkdir()
+    create(table, [order(0, 42), order(1, 43)], FIRST, SECOND)
+    before = len(table_rows(table, "position"))
+    erase(table, condition, caplog, complete := FakeExecutors())
+    assert complete.jobs
+    for number in range(len(complete.jobs)):
+        result, _, rows = erase(table, condition, caplog, executors := CancellingExecutors(number))
+        assert "SparkCancelledError" in str(result)
+        assert len(executors.jobs) == number + 1
+        assert len(rows) == before or f"'{before - len(rows)} row" in result
+
+
+@pytest.mark.parametrize(("dry_run", "deleted"), [(False, "1 row was"), (True, "0 rows were")])
+def test_cancellation_of_the_final_review_says_how_many_rows_are_gone(tmp_path, dry_run, deleted):
+    create(tmp_path, [order(0, 42), order(1, 43)], FIRST, SECOND)
+    cancel = patch("forebay_spark.archive.erasure.review.count_older_rows", side_effect=SparkCancelledError("Job"))
+    with cancel, pytest.raises(SparkCancelledError, match=f"^{deleted} deleted before the cancellation"):
+        delete_rows(str(tmp_path), "position = 1", dry_run=dry_run)
 
 
 def files_of(*sizes):

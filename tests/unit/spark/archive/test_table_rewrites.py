@@ -5,6 +5,7 @@ import time
 from collections import Counter
 from dataclasses import replace
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import pytest
 from deltalake import DeltaTable
@@ -19,7 +20,7 @@ from forebay_spark.archive.schemas.backfill import Backfill
 from forebay_spark.archive.schemas.changes import apply_options
 from forebay_spark.archive.schemas.history import BodySchema
 from forebay_spark.archive.schemas.settings import TableOptions
-from forebay_spark.errors import SparkFailedError
+from forebay_spark.errors import SparkCancelledError, SparkFailedError
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.result import JobResult
 from forebay_spark.storage.base import ConflictError
@@ -88,6 +89,16 @@ def test_rewrite_whose_commit_got_no_reply_keeps_each_row_once(table, monkeypatc
 def test_rewrite_does_not_restore_a_row_that_was_deleted_meanwhile(table, job):
     job(replace(table, run_tasks=before_first_commit(lambda: DeltaTable(table.root.path).delete("position = 0"))))
     assert stored(table) == expected(job, (1, 2))
+
+
+@pytest.mark.parametrize("job", [merge, backfill])
+def test_cancelled_rewrite_is_not_repeated(table, job):
+    run_tasks = Mock(side_effect=SparkCancelledError("Job cancelled"))
+    before = stored(table)
+    with pytest.raises(SparkCancelledError):
+        job(replace(table, run_tasks=run_tasks))
+    run_tasks.assert_called_once()
+    assert stored(table) == before
 
 
 def test_rewrite_that_a_vacuum_could_have_deleted_is_not_committed(table, monkeypatch):
