@@ -1,9 +1,14 @@
 """Entry point of the Spark jobs, for both `python -m forebay_spark JOB` and spark-submit.
 
 Each job is a module in `forebay_spark.jobs` that is listed in `JOBS`. The module's docstring is the job's help text,
-`forebay.util.spark_options` declares its options, and `run(options, spark)` runs it. It may also have
-`arguments(parser)` to add further options, `check(options)` to refuse mistakes before Spark is started, and
-`needs_spark(options)` to do without it.
+and its function `run(options, spark)` runs the job. The job's command-line options are declared in
+`forebay.util.spark_options`.
+
+A job's module may also define these functions:
+
+- `arguments(parser)` adds further options.
+- `check(options)` rejects invalid options before Spark is started.
+- `needs_spark(options)` returns False if the job can run without a Spark session.
 """
 
 import argparse
@@ -12,6 +17,7 @@ import sys
 import time
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from importlib.util import find_spec
 from typing import TYPE_CHECKING, Protocol
 
 from forebay.runtime import ForebayError
@@ -19,10 +25,11 @@ from forebay.util.extras import install_hint
 from forebay.util.spark_options import COMMON_OPTIONS, JOB_OPTIONS
 from forebay_spark.errors import OptionError
 from forebay_spark.job_parser import add_options
+from forebay_spark.runtime.connect import is_client_only
 from forebay_spark.runtime.locations import Location
 from forebay_spark.runtime.result import JobResult, format_result, publish_result
 from forebay_spark.runtime.s3_libraries import cache_directory, is_installed
-from forebay_spark.runtime.session import spark_session
+from forebay_spark.runtime.session import JOB_ALTERNATIVES, spark_session
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -81,7 +88,7 @@ def main(arguments: Sequence[str]) -> int:
         options = build_parser(named or JOBS).parse_args(arguments)
         result = run(options)
     except ModuleNotFoundError as error:
-        sys.stderr.write(f"Error: {error.name} is not installed. {install_hint('spark')}\n")
+        sys.stderr.write(f"Error: {error.name} is not installed. {_installation_remedy()}\n")
         return FAILED
     except (ForebayError, OSError) as error:
         sys.stderr.write(f"Error: {error}\n")
@@ -94,15 +101,29 @@ def main(arguments: Sequence[str]) -> int:
     return FAILED if result.failures else 0
 
 
+def _installation_remedy() -> str:
+    """Return the installation advice to print when a job fails to import a module.
+
+    If only the client package of Forebay or PySpark is installed, the advice is to install the full packages. Otherwise
+    it is to install the `spark` extra. With a client package, that extra would add only Java.
+    """
+    if is_client_only() or not find_spec("forebay.msgstore"):
+        return f"A job needs the full packages forebay and pyspark: {JOB_ALTERNATIVES}"
+    return install_hint("spark")
+
+
 def run(options: argparse.Namespace) -> JobResult:
-    """Run a job in a new session, and add its run time and Spark's startup time to the result."""
+    """Run a job, in a new Spark session if it needs one.
+
+    With a session, the job's run time and Spark's startup time are added to the result.
+    """
     began, job = time.monotonic(), load_job(options.job)
     if check := getattr(job, "check", None):
         check(options)
     if hasattr(job, "needs_spark") and not job.needs_spark(options):
         return job.run(options, None)
     s3 = any(isinstance(value, Location) and value.bucket for value in vars(options).values())
-    # Settings of the cluster can make any job use the libraries, so they are added whenever they are installed.
+    # Cluster settings can make any job use the S3 libraries, so they are added whenever they are installed.
     s3 = s3 and (_reads_with_spark(options) or is_installed(cache_directory()))
     with spark_session(options.job, options.cores, master=options.master, conf=dict(options.conf), s3=s3) as spark:
         started = time.monotonic()
@@ -113,7 +134,10 @@ def run(options: argparse.Namespace) -> JobResult:
 
 
 def _reads_with_spark(options: argparse.Namespace) -> bool:
-    """Return whether a job always needs Hadoop's file systems. The others use Arrow, deltalake and obstore."""
+    """Return whether a job always reads its files with Spark, and so needs Hadoop's file systems.
+
+    The remaining jobs normally access files through the Python libraries pyarrow, deltalake and obstore.
+    """
     return options.job in ("compact-outcomes", "feed-report") or getattr(options, "where", None) is not None
 
 

@@ -101,11 +101,16 @@ def test_manuals_calls_work_and_the_others_name_an_alternative(bucket, shell, tm
 
     assert json.loads((tmp_path / "seen.json").read_text()) == {
         "rows by task": [10_000, 10_000],
-        "queue stream": 20_000,
-        "table stream": 100,
+        "queue stream": {"rows": 20_000, "lag": 0},
+        "table stream": {"rows": 100, "lag": 0},
         "deleted": [10, 45],
+        "interrupted": "SparkCancelledError",
+        "tasks": list(range(8)),
         "archived": 45,
         "log": "",
     }
     printed = shell("python -c 'import forebay_spark.sources.spill' 2>&1", status=1).stdout
     assert "install the package forebay" in printed
+    assert "run it with spark-submit" in shell("python -m forebay_spark archive 2>&1", status=1).stdout
+    local = "from forebay_spark.connector import start_session; start_session()"
+    assert "builder.remote" in shell(f"python -c '{local}' 2>&1", status=1).stdout

@@ -1,6 +1,7 @@
-"""What differs between a session with a JVM and one of Spark Connect, whose client may even lack Py4J."""
+"""Handles the differences between a session with a JVM and a Spark Connect session, whose client may lack Py4J."""
 
 import re
+from importlib.util import find_spec
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -8,19 +9,21 @@ if TYPE_CHECKING:
 
 try:
     from py4j.protocol import Py4JError, Py4JJavaError  # type: ignore[import-untyped]
-
-    HAS_PY4J = True
 except ImportError:  # the distribution pyspark-client
-    HAS_PY4J = False
 
     class Py4JError(Exception):  # type: ignore[no-redef]
-        """Never raised."""
+        """A stand-in for Py4J's exception where Py4J is not installed. It is never raised."""
 
     class Py4JJavaError(Exception):  # type: ignore[no-redef]
-        """Never raised."""
+        """A stand-in for Py4J's exception where Py4J is not installed. It is never raised."""
 
 
-__all__ = ["HAS_PY4J", "Py4JError", "Py4JJavaError", "count_cores", "has_jvm"]
+__all__ = ["Py4JError", "Py4JJavaError", "count_cores", "has_jvm", "is_client_only"]
+
+
+def is_client_only() -> bool:
+    """Return whether PySpark is the distribution pyspark-client, which can only connect to a server."""
+    return find_spec("pyspark") is not None and find_spec("pyspark.core") is None
 
 
 def has_jvm(spark: "SparkSession | None") -> bool:
@@ -29,7 +32,7 @@ def has_jvm(spark: "SparkSession | None") -> bool:
 
 
 def count_cores(spark: "SparkSession") -> int:
-    """Return the number of tasks that can run at once now. Executors come and go, so do not keep it."""
+    """Return the number of tasks that can run at once now. Executors come and go, so do not cache the result."""
     if has_jvm(spark):
         return spark.sparkContext.defaultParallelism
     # The plan of a range states the number, and needs no executor.

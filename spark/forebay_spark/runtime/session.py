@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 from forebay.runtime.network.proxy import no_proxy_variables
 from forebay.runtime.object_storage.access import endpoint_from_environment
 from forebay_spark.errors import OptionError, SparkFailedError
-from forebay_spark.runtime.connect import HAS_PY4J
+from forebay_spark.runtime.connect import is_client_only
 from forebay_spark.runtime.java import java_home
 from forebay_spark.runtime.s3_libraries import extra_jars, spark_jars
 
@@ -26,6 +26,10 @@ if TYPE_CHECKING:
 
 Settings = dict[str, bool | float | int | str | None]
 
+JOB_ALTERNATIVES = (
+    "run it with spark-submit or as a Compaction, "
+    "or install forebay[spark] in another environment, and run it there without SPARK_REMOTE"
+)
 DAEMON: Settings = {"spark.python.daemon.module": "forebay_spark.daemon"}
 COMMON: Settings = {
     **DAEMON,
@@ -44,13 +48,16 @@ LOCAL: Settings = {
     "spark.ui.enabled": "false",
 }
 JVM_OPTIONS = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC"
-"""Python does most of the work on the same cores, so the optimizing JIT and parallel GC would only slow it down."""
+"""Options for the driver's JVM that turn off the optimizing JIT and parallel GC.
+
+Python does most of the work on the same cores, so they would only slow it down.
+"""
 SUBMIT_VARIABLE = "PYSPARK_GATEWAY_PORT"
-"""Set by spark-submit, which has already started the JVM with its own settings."""
+"""The environment variable that spark-submit sets once it has started the JVM with its own settings."""
 CONNECTED_VARIABLE = "SPARK_CONNECT_MODE_ENABLED"
-"""Set by PySpark once the process has a session of Spark Connect, as in a notebook."""
+"""The environment variable that PySpark sets once the process has a Spark Connect session, as in a notebook."""
 MASTER_VARIABLES = ("MASTER", "PYSPARK_SUBMIT_ARGS", "SPARK_CONF_DIR", "SPARK_HOME")
-"""Through these, a session can get a master that its program does not name."""
+"""The environment variables that can determine the Spark master when the program does not set one."""
 JAVA_WRAPPER = """#!/bin/sh
 for word do
   shift
@@ -72,21 +79,23 @@ def spark_session(
     conf: Mapping[str, str] | None = None,
     s3: bool = False,
 ) -> Iterator["SparkSession"]:
-    """Open a session for the duration of the block, and convert Spark's exceptions to `SparkFailedError`.
+    """Open a Spark session for a `with` block, and convert Spark's exceptions to `SparkFailedError`.
 
-    Without spark-submit, Spark runs on `master`, or else locally on `cores` cores (None: all), and `s3` adds the
-    libraries for `s3a:` URIs. `conf` overrides Forebay's settings. Raises `JavaMissingError`, `OptionError`, or
-    `JobError` if those libraries are not installed.
+    Settings in `conf` override Forebay's own. The following arguments apply only if the job was not started by
+    spark-submit:
+
+    - `master` is the Spark master. Without it, Spark runs locally.
+    - `cores` is the number of cores for a local run. None means all.
+    - `s3` adds the Java libraries for `s3a:` URIs.
+
+    Raises `JavaMissingError`, `OptionError`, or `JobError` if the S3 libraries are not installed.
     """
     from forebay_spark.runtime.spark_errors import SPARK_FAILURES, root_cause
 
     if master and SUBMIT_VARIABLE in os.environ:
         raise OptionError(f"--master {master} comes too late: pass it to spark-submit, before the name of the program")
-    if not HAS_PY4J or (master or "").startswith("sc://") or _is_remote(conf or {}):
-        raise OptionError(
-            f"the job {job} cannot run through Spark Connect: run it with spark-submit or as a Compaction, "
-            "or install forebay[spark] in another environment, and run it there without SPARK_REMOTE"
-        )
+    if is_client_only() or (master or "").startswith("sc://") or _is_remote(conf or {}):
+        raise OptionError(f"the job {job} cannot run through Spark Connect: {JOB_ALTERNATIVES}")
     try:
         session = _start_session(job, master or f"local[{cores or '*'}]", conf or {}, s3=s3)
         try:
@@ -125,9 +134,19 @@ def _start_session(job: str, master: str, conf: Mapping[str, str], *, s3: bool) 
 
 
 def start_own_session(builder: "SparkSession.Builder") -> "SparkSession":
-    """Start the session of a user's program, without any setting that changes results. Raises `JavaMissingError`."""
+    """Start a Spark session for a user's own program, rather than for one of Forebay's jobs.
+
+    Forebay adds no setting that could change the program's results. Raises `JavaMissingError` or `OptionError`.
+    """
     options = builder._options
-    if not HAS_PY4J:
+    if is_client_only():
+        # Spark Connect's own builder can get its server from a channel builder, which is not among the options.
+        is_connect_builder = type(builder).__module__.startswith("pyspark.sql.connect.")
+        if not (is_connect_builder or _is_remote(options) or CONNECTED_VARIABLE in os.environ):
+            raise OptionError(
+                'pyspark-client cannot start Spark: connect to a server with builder.remote("sc://HOST:15002") '
+                "in place of builder.master(...), or install forebay[spark] in another environment"
+            )
         return builder.getOrCreate()
     if not _is_remote(options) and not os.environ.keys() & {SUBMIT_VARIABLE, CONNECTED_VARIABLE}:
         master = options.get("spark.master", "" if os.environ.keys() & MASTER_VARIABLES else "local")
@@ -142,7 +161,10 @@ def _is_remote(options: Mapping[str, object]) -> bool:
 
 
 def _get_or_create(builder: "SparkSession.Builder") -> "SparkSession":
-    """Start Java without a fork, in which gRPC's handlers can crash: https://github.com/grpc/grpc/issues/43055."""
+    """Get or create the session, starting Java without a fork.
+
+    gRPC's fork handlers can crash: https://github.com/grpc/grpc/issues/43055.
+    """
     gateway: Any = import_module("pyspark.java_gateway")
     gateway.Popen = _spawn_ignoring_interrupts
     try:
@@ -152,7 +174,7 @@ def _get_or_create(builder: "SparkSession.Builder") -> "SparkSession":
 
 
 def _spawn_ignoring_interrupts(command: list[str], **options: Any) -> "subprocess.Popen[bytes]":
-    """PySpark needs `preexec_fn`, which forces a fork, only to keep Ctrl-C from Java. A shell can do that too."""
+    """Start a process that ignores Ctrl-C, using a shell instead of PySpark's `preexec_fn`, which forces a fork."""
     if options.pop("preexec_fn", None):
         command = ["bash", "-c", 'trap "" INT; exec "$@"', "bash", *command]
     return subprocess.Popen(command, **options)
@@ -186,9 +208,11 @@ def _prepare_environment(master: str) -> None:
 
 
 def _java_without_vector_module(bundled: Path) -> Path:
-    """Return a temporary view of the bundled Java that ignores Spark's demand for a module that it lacks.
+    """Return a temporary `JAVA_HOME` whose `java` command is a wrapper around the bundled runtime.
 
-    Only Spark's linear algebra would use that module. It also ignores a removed package, about which it would warn.
+    Spark asks for Java's vector module, which the bundled runtime lacks, so the wrapper removes that option. Only
+    Spark's linear algebra would use the module. The wrapper also removes an option for a package that Java no longer
+    has, which would cause a warning.
     """
     home = Path(tempfile.mkdtemp(prefix="forebay-java-"))
     atexit.register(shutil.rmtree, home, ignore_errors=True)
@@ -203,10 +227,10 @@ def _java_without_vector_module(bundled: Path) -> Path:
 
 
 def _home_without_archives(package: Path) -> Path:
-    """Return a temporary view of the installed PySpark that lacks its zipped copy of itself.
+    """Return a temporary Spark home that links to the installed PySpark, but omits its zip archives.
 
-    Spark puts that copy first on the path of the processes that plan a data source. They do not use our daemon, and
-    each would spend a second compiling it.
+    Spark puts a zipped copy of PySpark first on the path of the Python processes that plan a data source. Those
+    processes are not forked from Forebay's daemon, so each would spend a second compiling that copy.
     """
     home = Path(tempfile.mkdtemp(prefix="forebay-spark-"))
     atexit.register(shutil.rmtree, home, ignore_errors=True)  # the JVM outlives its sessions

@@ -4,9 +4,11 @@ from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
+from pyspark.errors import PySparkException
 
-from forebay_spark.archive.tasks import has_stopped
-from forebay_spark.errors import OptionError
+from forebay_spark import __main__ as program
+from forebay_spark.archive.tasks import has_stopped, task_errors
+from forebay_spark.errors import OptionError, SparkCancelledError, SparkFailedError
 from forebay_spark.runtime import session
 from forebay_spark.runtime.connect import count_cores
 from forebay_spark.runtime.locations import Location
@@ -26,6 +28,15 @@ def test_session_runs_until_it_is_stopped():
     assert [has_stopped(SimpleNamespace(is_stopped=each)) for each in (False, True)] == [False, True]
 
 
+@pytest.mark.parametrize(
+    ("text", "expected"), [("[OPERATION_CANCELED] Operation", SparkCancelledError), ("No space", SparkFailedError)]
+)
+def test_interrupted_operation_is_distinguished_from_a_failed_one(text, expected):
+    with pytest.raises(SparkFailedError) as caught, task_errors(connected()):
+        raise PySparkException(text)
+    assert caught.type is expected
+
+
 def test_bucket_is_read_with_the_settings_of_the_environment(monkeypatch, tmp_path):
     monkeypatch.setenv("AWS_ACCESS_KEY_ID", "key")
     monkeypatch.setenv("AWS_SECRET_ACCESS_KEY", "secret")
@@ -36,21 +47,56 @@ def test_bucket_is_read_with_the_settings_of_the_environment(monkeypatch, tmp_pa
 
 
 @pytest.mark.parametrize(
-    ("has_py4j", "options"),
-    [(False, {}), (True, {"master": "sc://spark"}), (True, {"conf": {"spark.remote": "local"}})],
+    ("is_client_only", "options"),
+    [(True, {}), (False, {"master": "sc://spark"}), (False, {"conf": {"spark.remote": "local"}})],
 )
-def test_job_is_refused_with_the_alternatives(monkeypatch, has_py4j, options):
-    monkeypatch.setattr(session, "HAS_PY4J", has_py4j)
+def test_job_is_refused_with_the_alternatives(monkeypatch, is_client_only, options):
+    monkeypatch.setattr(session, "is_client_only", lambda: is_client_only)
     monkeypatch.setattr(session, "_start_session", Mock(side_effect=AssertionError))
     with pytest.raises(OptionError, match="run it with spark-submit"), session.spark_session("archive", **options):
         pass
 
 
-@pytest.mark.parametrize("has_py4j", [False, True])
-def test_session_of_a_notebook_needs_no_java(monkeypatch, has_py4j):
-    monkeypatch.setattr(session, "HAS_PY4J", has_py4j)
+@pytest.mark.parametrize("is_client_only", [False, True])
+def test_session_of_a_notebook_needs_no_java(monkeypatch, is_client_only):
+    monkeypatch.setattr(session, "is_client_only", lambda: is_client_only)
     monkeypatch.setattr(session, "java_home", Mock(side_effect=AssertionError))
-    if has_py4j:
-        monkeypatch.setenv(session.CONNECTED_VARIABLE, "1")
+    monkeypatch.setenv(session.CONNECTED_VARIABLE, "1")
     builder = Mock(_options={})
     assert session.start_own_session(builder) is builder.getOrCreate()
+
+
+def test_error_without_a_server_says_how_to_connect_to_one(monkeypatch):
+    monkeypatch.setattr(session, "is_client_only", lambda: True)
+    with pytest.raises(OptionError, match=r"builder\.remote"):
+        session.start_own_session(Mock(_options={"spark.master": "local[2]"}))
+    builder = Mock(_options={"spark.remote": "sc://spark"})
+    assert session.start_own_session(builder) is builder.getOrCreate()
+
+
+def test_client_can_name_its_server_with_a_channel_builder(monkeypatch):
+    monkeypatch.setattr(session, "is_client_only", lambda: True)
+    fake_builder_class = type("Builder", (), {"__module__": "pyspark.sql.connect.session", "_options": {}})
+    builder = fake_builder_class()
+    builder.getOrCreate = Mock()
+    assert session.start_own_session(builder) is builder.getOrCreate.return_value
+
+
+@pytest.mark.parametrize(
+    ("absent", "remedy"),
+    [
+        ("pyspark.core", "run it with spark-submit"),
+        ("forebay.msgstore", "run it with spark-submit"),
+        ("pyspark", "Install the spark extra"),
+        ("jinja2", "Install the spark extra"),
+    ],
+)
+def test_job_that_lacks_a_module_gets_the_remedy_for_its_installation(monkeypatch, capsys, absent, remedy):
+    def fake_find_spec(name):
+        return None if name.startswith(absent) else Mock()
+
+    monkeypatch.setattr(program, "find_spec", fake_find_spec)
+    monkeypatch.setattr("forebay_spark.runtime.connect.find_spec", fake_find_spec)
+    monkeypatch.setattr(program, "load_job", Mock(side_effect=ModuleNotFoundError(name="jinja2")))
+    assert program.main(["feed-report"]) == program.FAILED
+    assert remedy in capsys.readouterr().err
