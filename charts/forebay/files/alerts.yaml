@@ -117,6 +117,7 @@ groups:
           runbook: >-
             The pod's log and `kubectl describe spill` give the cause and the remedy. SpillFailoverUnsafe: repair the replica
             or the Sentinels before you fail over. Otherwise, set appendfsync always, and let the Redis user read that setting.
+            If the server has no CONFIG command, set appendfsync always, and then the Spill's spec.durability to everysec.
       - alert: ForebayFeedLogNearlyFull
         expr: forebay_outfeed_log_backlog_bytes / forebay_outfeed_log_limit_bytes > 0.8
         for: 5m

@@ -144,3 +144,16 @@ async def test_user_who_cannot_read_settings_is_warned_until_that_is_granted(val
         await eventually(lambda: list(spill.warnings) == ["SpillSyncUnverified"])
         await valkey.command("ACL", "SETUSER", "service", "+config|get")
         await eventually(lambda: not spill.warnings)
+
+
+@pytest.mark.slow
+async def test_warning_about_a_server_without_config_ends_with_its_remedy(monkeypatch):
+    monkeypatch.setattr(server_watch, "PROBE_INTERVAL", 0.01)
+    async with (
+        run_valkey("--appendfsync", "always", "--rename-command", "CONFIG", "") as valkey,
+        connect(valkey.url, durability="everysec", is_service=True) as remedied,
+        connect(valkey.url, durability="always", is_service=True) as warned,
+    ):
+        warning = await eventually(lambda: warned.warnings.get("SpillSyncUnverified"))
+        assert "configure appendfsync always on the server and then set spec.durability to everysec" in warning
+        assert not remedied.warnings

@@ -8,6 +8,7 @@ import pytest
 
 from forebay.spill import SpillCheckError, SpillFullError, SpillUnavailableError
 from support.common.virtual_time import on_virtual_time
+from support.spill.fake_redis import FakeValkey
 from support.spill.writing import connect, write, write_for
 
 REFRESH_SECONDS = 8
@@ -419,6 +420,133 @@ async def test_user_who_may_not_list_the_replicas_is_told_what_cannot_be_checked
             sentinel.denied = set()
         await asyncio.sleep(10)
         assert not await risk(spill)
+
+
+UNSAFE, UNVERIFIED = ["SpillFailoverUnsafe"], ["SpillFailoverUnverified"]
+
+
+@pytest.fixture
+def restricted(redis):
+    """A deployment whose user may not list the replicas."""
+    for sentinel in redis.sentinels:
+        sentinel.denied = {"REPLICAS"}
+    return redis
+
+
+async def reasons_after_a_write(spill):
+    await write(spill)
+    await asyncio.sleep(REFRESH_SECONDS)
+    return list(spill.warnings)
+
+
+def add_replica(redis, host):
+    replica = FakeValkey(host, redis.master)
+    for sentinel in redis.sentinels:
+        sentinel.replicas[host] = replica
+    return replica
+
+
+def begin_backup(redis):
+    backup = add_replica(redis, "backup")
+    backup.link = "wait_bgsave"
+    backup.announced_port = 0
+    return backup
+
+
+@on_virtual_time
+async def test_backup_is_a_surplus_entry_while_it_runs_and_afterwards(restricted):
+    async with connect(restricted.url()) as spill:
+        backup = begin_backup(restricted)
+        assert await reasons_after_a_write(spill) == UNVERIFIED
+        backup.stop()
+        assert await reasons_after_a_write(spill) == UNVERIFIED
+
+
+@on_virtual_time
+async def test_running_backup_causes_no_warning_if_no_sentinel_counts_it(redis):
+    async with connect(redis.url()) as spill:
+        backup = begin_backup(redis)
+        for sentinel in redis.sentinels:
+            del sentinel.replicas[backup.host]
+        assert await reasons_after_a_write(spill) == []
+
+
+@on_virtual_time
+async def test_client_that_acknowledges_like_a_replica_does_not_stand_in_for_one(restricted):
+    begin_backup(restricted).link = "online"
+    restricted.successor.is_frozen = True
+    async with connect(restricted.url()) as spill:
+        assert await reasons_after_a_write(spill) == UNSAFE
+
+
+@pytest.mark.parametrize("lingers", [False, True], ids=["closed connection", "lingering connection"])
+@on_virtual_time
+async def test_replica_is_missed_until_it_returns_at_a_new_address(restricted, lingers):
+    former = restricted.replicas[1]
+    async with connect(restricted.url()) as spill:
+        former.is_frozen = True
+        former.is_running = lingers
+        assert await reasons_after_a_write(spill) == UNSAFE
+        add_replica(restricted, "returned")
+        assert await reasons_after_a_write(spill) == (UNSAFE if lingers else UNVERIFIED)
+        former.stop()
+        assert await reasons_after_a_write(spill) == UNVERIFIED
+
+
+@pytest.mark.parametrize("state", [{"is_frozen": True}, {"link": "wait_bgsave"}], ids=["silent", "being synchronized"])
+@on_virtual_time
+async def test_replica_that_has_lagged_from_the_start_is_unsafe(restricted, state):
+    vars(restricted.successor).update(state)
+    async with connect(restricted.url()) as spill:
+        assert await reasons_after_a_write(spill) == UNSAFE
+
+
+@on_virtual_time
+async def test_replica_whose_synchronization_breaks_off_stays_unsafe(restricted):
+    restricted.successor.link = "wait_bgsave"
+    async with connect(restricted.url()) as spill:
+        restricted.successor.link = ""
+        assert await reasons_after_a_write(spill) == UNSAFE
+
+
+@on_virtual_time
+async def test_replica_that_is_cut_off_stays_unsafe_after_the_client_reconnects(restricted):
+    async with connect(restricted.url()) as spill:
+        restricted.successor.link = ""
+        restricted.master.disconnect_clients()
+        await asyncio.sleep(REFRESH_SECONDS)
+        assert await reasons_after_a_write(spill) == UNSAFE
+
+
+@on_virtual_time
+async def test_removed_replica_is_no_longer_expected_once_the_sentinels_are_reset(restricted):
+    removed = restricted.replicas[1]
+    async with connect(restricted.url()) as spill:
+        removed.stop()
+        for sentinel in restricted.sentinels:
+            del sentinel.replicas[removed.host]
+        assert await reasons_after_a_write(spill) == []
+        begin_backup(restricted).stop()
+        assert await reasons_after_a_write(spill) == UNVERIFIED
+
+
+@on_virtual_time
+async def test_unseen_replica_is_unsafe_if_one_sentinel_lists_it_as_promotable(restricted):
+    restricted.leader.denied = set()
+    restricted.successor.link = ""
+    async with connect(restricted.url()) as spill:
+        assert await reasons_after_a_write(spill) == UNSAFE
+
+
+@on_virtual_time
+async def test_surplus_entry_holds_a_write_during_a_failover(restricted):
+    restricted.successor.link = ""
+    async with connect(restricted.url()) as spill:
+        assert await reasons_after_a_write(spill) == UNVERIFIED
+        restricted.begin_failover()
+        await asyncio.sleep(2)
+        with pytest.raises(SpillUnavailableError, match="are replacing the master"):
+            await write(spill)
 
 
 @on_virtual_time

@@ -1,4 +1,4 @@
-"""What a master reports about its replicas, and how many of them a write waits for."""
+"""Parses a Redis master's report on its replicas, and decides how many must confirm each write."""
 
 import math
 import sys
@@ -18,14 +18,22 @@ from forebay.spill.redis.sentinel_reports import MasterReport
 WAIT_MILLISECONDS = 250
 SLOW_SECONDS = 0.025
 SLOW_SHARE = 0.8
-"""A WAIT is slow if it takes that long, and that share of its write's time."""
-PATIENCE_SECONDS = 3.0
-"""Time spent in slow WAITs before a replica is skipped. A busy moment must not make writes unsafe.
+"""A Redis WAIT counts as slow if it takes more than this fraction of the total time of a write.
 
-A quick WAIT takes back only a little of it, because even a slow replica does not delay a script that changes nothing.
+It must also take longer than `SLOW_SECONDS`.
+"""
+PATIENCE_SECONDS = 3.0
+"""Total seconds of slow Redis WAIT commands after which writes stop waiting for a slow replica.
+
+The value is high enough that a brief load peak does not make writes skip a replica. A quick WAIT lowers the running
+total only a little, because it does not prove that the replica is fast: after a script that changed nothing, there is
+nothing to wait for.
 """
 RETRY_SECONDS = 5.0
-"""Time after which a skipped replica is awaited again, and a denied WAIT is tried again."""
+"""Seconds after which writes wait again for a replica that was skipped for being slow or unresponsive.
+
+It is also the delay before retrying the WAIT command after Redis denied permission for it.
+"""
 
 
 class Replica(NamedTuple):
@@ -33,12 +41,15 @@ class Replica(NamedTuple):
 
     endpoint: Endpoint
     offset: int
-    """The position that it has acknowledged, or -1 while it waits for its copy of the master."""
+    """The replication offset that the replica has acknowledged, or -1 during its initial synchronization."""
     is_responsive: bool
 
 
 class Replication(NamedTuple):
-    """The master's view. With the defaults, no replica is known to have any write."""
+    """A Redis master's replication offset and its replicas, as reported by INFO REPLICATION.
+
+    The default values mean that no replica is known to have any write.
+    """
 
     offset: int = sys.maxsize
     replicas: Sequence[Replica] = ()
@@ -54,34 +65,49 @@ class Replication(NamedTuple):
 
     @property
     def responsive(self) -> list[Replica]:
-        """The replicas that are worth waiting for."""
-        return [each for each in self.replicas if each.is_responsive]
+        """The replicas that have reported to the master recently, and are therefore worth waiting for."""
+        return [replica for replica in self.replicas if replica.is_responsive]
+
+    def without_backups(self) -> "Replication":
+        """Return a copy without backup clients such as `redis-cli --rdb`, which are listed as replicas with port 0."""
+        return self._replace(replicas=[replica for replica in self.replicas if replica.endpoint.port])
+
+    def count_alive(self) -> int:
+        """Count the replicas that have reported to the master recently, or are in their initial sync.
+
+        An unresponsive replica is left out. It may have reconnected from a new address, and would then be counted
+        twice.
+        """
+        return len({replica.endpoint for replica in self.replicas if replica.is_responsive or replica.offset < 0})
 
     def having(self, offset: int = 0) -> list[Replica]:
-        """Return the replicas that have all writes up to an offset."""
-        return [each for each in self.replicas if each.offset >= offset]
+        """Return the replicas that have acknowledged all writes up to this replication offset."""
+        return [replica for replica in self.replicas if replica.offset >= offset]
 
     def acknowledged_by(self, copies: int) -> int:
-        """Return an offset that includes every write which so many of these replicas have acknowledged.
+        """Return the highest replication offset that at least `copies` replicas have acknowledged.
 
-        It is usually below the master's offset, which WAIT itself advances, and which replicas reach a second later.
+        If `copies` is not positive or exceeds the number of online replicas, return the master's offset. That offset is
+        otherwise usually higher: the WAIT command itself advances it, and replicas acknowledge that only a second
+        later.
         """
-        offsets = sorted((each.offset for each in self.having()), reverse=True)
+        offsets = sorted((replica.offset for replica in self.having()), reverse=True)
         return offsets[copies - 1] if 0 < copies <= len(offsets) else self.offset
 
     def could_promote_another(self, report: MasterReport, holders: Collection[Replica]) -> bool:
-        """Return whether a Sentinel could promote a replica that is not among `holders`.
+        """Return whether the Sentinel of `report` could promote a replica that lacks some writes.
 
-        It compares numbers, because a Sentinel can know a replica by its name, and the master by its IP address.
+        `holders` are the replicas that have all the writes. Mostly, numbers of replicas are compared instead of
+        addresses, because a Sentinel may know a replica by its host name while the master knows it by its IP address.
         """
         excluded = report.excluded or ()
-        connected = [each.endpoint for each in self.replicas]
-        held = [each.endpoint for each in holders if each.endpoint not in excluded]
+        connected = [replica.endpoint for replica in self.replicas]
+        held = [holder.endpoint for holder in holders if holder.endpoint not in excluded]
         promotable = report.replicas - len(excluded)
-        if len(held) < max(promotable, sum(each not in excluded for each in connected)):
+        if len(held) < max(promotable, sum(endpoint not in excluded for endpoint in connected)):
             return True
-        unmatched = [each for each in held if each not in report.promotable]
-        if unmatched and all(_is_ip_address(each.host) for each in (*unmatched, *report.promotable)):
+        unmatched = [endpoint for endpoint in held if endpoint not in report.promotable]
+        if unmatched and all(_is_ip_address(server.host) for server in (*unmatched, *report.promotable)):
             # The Sentinel has not discovered these holders yet, or does not announce them.
             return len(held) - len(unmatched) < min(promotable, len(report.promotable))
         # A holder that the Sentinel knows under another name could be one with priority 0.
@@ -107,27 +133,42 @@ def _parse_replica(line: str) -> Replica:
 
 
 class ReplicaWait:
-    """Makes writes wait for the replicas. One that misses a WAIT, or slows every write, is skipped for a while."""
+    """Makes writes to a Redis master wait until its replicas have them, using the WAIT command.
+
+    If a replica does not acknowledge a write in time, or keeps slowing writes down, writes stop waiting for it during
+    the next `RETRY_SECONDS`.
+    """
 
     def __init__(self) -> None:
         self.is_permitted = False
         self.awaited = 0
         """Number of replicas that a write waits for."""
         self._resumed_offset = 0
-        """Writes up to this offset were confirmed with fewer copies."""
+        """The replication offset reached when writes last began to wait for more replicas.
+
+        Earlier writes waited for fewer, so a replica counts as up to date only if it has reached this offset.
+        """
         self._has_written = False
         self._retry_at = -math.inf
         self._was_slow = False
         self._slowed_seconds = 0.0
 
     def holders(self, replication: Replication, excluded: Collection[Endpoint]) -> list[Replica]:
-        """Return the replicas that have all confirmed writes. WAIT names none, so they are the most advanced ones."""
+        """Return the replicas that have every write that was reported to its caller as successful.
+
+        Redis' WAIT command tells how many replicas have a write, but not which. They are taken to be the replicas with
+        the highest replication offsets.
+        """
         current = replication.having(self._resumed_offset)
-        current.sort(key=lambda each: (-each.offset, each.endpoint in excluded))
+        current.sort(key=lambda replica: (-replica.offset, replica.endpoint in excluded))
         return current[: self.awaited]
 
     async def send(self, send: Send, commands: Sequence[Command], online: int) -> tuple[list[Reply], int]:
-        """Return the replies, and how many replicas have kept up. Raises `ResponseError` if the server is no master."""
+        """Send write commands to the Redis master, and wait for its replicas with the WAIT command.
+
+        WAIT is skipped if writes currently wait for no replica. Return the commands' replies, and the number of
+        replicas that acknowledged them quickly enough. Raises `ResponseError` if the server is not a master.
+        """
         self._has_written = True
         awaited = self.awaited
         if not awaited:
@@ -157,12 +198,12 @@ class ReplicaWait:
         return replies, copies
 
     def reduce(self, replicas: int) -> None:
-        """Wait for at most so many replicas, for a while."""
+        """Wait for at most `replicas` replicas during the next `RETRY_SECONDS`."""
         self.awaited = min(self.awaited, replicas)
         self._retry_at = time.monotonic() + RETRY_SECONDS
 
     async def resume(self, send: Send, replication: Replication) -> None:
-        """Wait for all responsive replicas again, if it is time to."""
+        """Make writes wait for all responsive replicas again, if some were skipped and `RETRY_SECONDS` is over."""
         if not self.is_permitted and time.monotonic() >= self._retry_at:
             (answer,) = await send([("WAIT", 0, 1)])
             self.is_permitted = not isinstance(answer, ResponseError)
@@ -175,7 +216,7 @@ class ReplicaWait:
 
 
 def _seconds_between(before: Reply, after: Reply) -> float:
-    """Subtract two replies to TIME."""
+    """Return the seconds between two replies to Redis' TIME command, or 0 if either is an error."""
     if isinstance(before, ResponseError) or isinstance(after, ResponseError):
         return 0.0
     return int(after[0]) - int(before[0]) + (int(after[1]) - int(before[1])) / 1e6

@@ -19,33 +19,48 @@ from forebay.spill.redis.tcp import TcpConnection, TlsConnection
 from forebay.spill.settings import SpillSettings
 
 RELOAD_SECONDS = 5.0
-"""Time after a failover in which a service connects to the new master and loads its backlogs."""
+"""Seconds for which a failover is still reported as in progress after it was last observed.
+
+The service needs this time to connect to the new master and load its backlogs.
+"""
 
 Question = asyncio.Task[MasterReport | None]
 
 
 class Sentinels:
-    """The Sentinels of one client."""
+    """Finds and follows the current master by asking the Sentinels of one client."""
 
     def __init__(self, address: Address, settings: SpillSettings) -> None:
         self.address = address
-        """Its credentials apply to the next connection."""
+        """The parsed URL. Its credentials apply to the next connection."""
+        self.most_replicas = 0
+        """The highest number of live replicas that the Redis master has had at once.
+
+        It is stored here so that it survives reconnections. It decreases when the Sentinels list fewer replicas, as
+        after SENTINEL RESET.
+        """
         self._master: MasterReport | None = None
-        """The last report that was believed."""
+        """The latest Sentinel report on the Redis master that this client has trusted.
+
+        It is used to recognize outdated reports from other Sentinels.
+        """
         self._links = [_AsyncLink(endpoint, settings) for endpoint in address.endpoints]
         self._failover_seen_at = -math.inf
 
     @property
     def failing_over(self) -> bool:
-        """Whether a master that still worked is being replaced, or just was."""
+        """Whether a working master is being replaced, or was replaced within the last few seconds."""
         return time.monotonic() - self._failover_seen_at < RELOAD_SECONDS
 
     def note_failover(self) -> None:
-        """Record that a failover holds writes."""
+        """Record that a failover is delaying writes."""
         self._failover_seen_at = time.monotonic()
 
     async def survey(self, *, include_silent: bool) -> list[MasterReport]:
-        """Return the current reports that arrive in time. Silent Sentinels are awaited only with `include_silent`."""
+        """Ask the Sentinels about the Redis master, and return the up-to-date answers that arrive in time.
+
+        Sentinels that failed to answer earlier are waited for only with `include_silent`.
+        """
         questions = {link: link.ask(self.address) for link in self._links if include_silent or link.is_due}
         awaited = {link: question for link, question in questions.items() if include_silent or not link.is_silent}
         if awaited:
@@ -72,12 +87,12 @@ class Sentinels:
 
 
 def _reports(questions: list[Question]) -> list[MasterReport]:
-    answers = [each.result() for each in questions if each.done() and not each.cancelled()]
-    return [each for each in answers if each]
+    answers = [question.result() for question in questions if question.done() and not question.cancelled()]
+    return [answer for answer in answers if answer]
 
 
 class _AsyncLink(SentinelLink):
-    """The connection to one Sentinel, with at most one open question."""
+    """The connection to one Sentinel, with at most one query in progress."""
 
     def __init__(self, endpoint: Endpoint, settings: SpillSettings) -> None:
         super().__init__(endpoint, settings.tls, settings.connect_timeout)

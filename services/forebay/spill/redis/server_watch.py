@@ -1,4 +1,4 @@
-"""Looks regularly for problems of the Redis servers that no write has met yet."""
+"""Checks the Redis servers periodically for problems, so that they are reported before a write fails."""
 
 import asyncio
 from contextlib import suppress
@@ -15,27 +15,35 @@ from forebay.spill.redis.topology import Topology
 from forebay.util.spill_usage import REWRITE_REASON, VOLUME_REMEDY
 
 FAILOVER_REASON = "SpillFailoverUnsafe"
+SURPLUS_REASON = "SpillFailoverUnverified"
 SYNC_REASON = "SpillSyncSlow"
 UNVERIFIED_REASON = "SpillSyncUnverified"
 
 
 class ServerWatch:
-    """Keeps the latest findings of all servers."""
+    """Checks all servers for disk and failover problems, and keeps the latest findings."""
 
     def __init__(self, topology: Topology, *, always_durable: bool) -> None:
         self.disk_problem = ""
-        """Set while a server cannot save, and therefore refuses all writes."""
+        """An error message while a Redis server cannot save to disk and so refuses all writes; otherwise ""."""
         self._disk_warnings: dict[str, str] = {}
         self._topology = topology
         self._always_durable = always_durable
 
     @property
     def warnings(self) -> dict[str, str]:
-        """The message for each reason. A failover's risk shows before the first write that it concerns is confirmed."""
+        """The current warnings about the Redis servers, as messages keyed by a reason code.
+
+        The risk that a failover loses writes is evaluated on each call, so it is reported before any write is exposed
+        to it.
+        """
         found = dict(self._disk_warnings)
         for server in self._topology.servers():
             if server.available and (risk := server.session().failover_risk):
-                found[FAILOVER_REASON] = f"a planned failover can lose confirmed writes, because {risk}"
+                if risk.is_surplus_entry:
+                    found[SURPLUS_REASON] = f"all known replicas are current, but {risk.description}"
+                else:
+                    found[FAILOVER_REASON] = f"a planned failover can lose confirmed writes, because {risk.description}"
         return found
 
     async def run(self) -> NoReturn:
@@ -64,7 +72,10 @@ class ServerWatch:
 
 
 async def _sync_warnings(server: RedisServer, *, has_log: bool) -> dict[str, str]:
-    """Return the warning of a server on which `durability: always` is slow, or cannot be shown to hold."""
+    """Return a warning, keyed by its reason, if a Redis server does not suit `durability: always`.
+
+    That is the case if its writes are slow, or are not certain to be on disk when it confirms them.
+    """
     session = server.session()
     appendfsync = await session.appendfsync()
     but = f"spec.durability is always, but {server}"
@@ -76,7 +87,11 @@ async def _sync_warnings(server: RedisServer, *, has_log: bool) -> dict[str, str
         return {SYNC_REASON: f"{problem}: set appendfsync to always on the server, {otherwise}"}
     if not (appendfsync or session.waits_for_syncs):
         problem = f"{but} hides its appendfsync, and can confirm writes before they are synced unless that is always"
-        return {UNVERIFIED_REASON: f"{problem}: grant the Redis user +config|get, {otherwise}"}
+        without_config = (
+            "If the server has no CONFIG command, use Redis 8 or later, "
+            "or configure appendfsync always on the server and then set spec.durability to everysec"
+        )
+        return {UNVERIFIED_REASON: f"{problem}: grant the Redis user +config|get. {without_config}"}
     return {}
 
 

@@ -16,20 +16,29 @@ from forebay.spill.redis.replies import Reply, parse_info
 from forebay.spill.redis.scripts import Command
 from forebay.spill.redis.sentinel_link import DENIED_SECONDS
 from forebay.spill.redis.sentinels import Sentinels
-from forebay.spill.redis.write_guard import ReplicatedWriteGuard
+from forebay.spill.redis.write_guard import FailoverRisk, ReplicatedWriteGuard
 from forebay.spill.settings import SpillSettings
 
 WAITAOF_TIMEOUT = 10.0
 """Seconds allowed for syncing the append-only file; `appendfsync everysec` needs one or two."""
 SLOW_SYNC_SECONDS = 0.25
 SLOW_SYNCS = 3
-"""So many slow syncs in a row reveal `appendfsync everysec` on a server that hides its settings."""
+"""Number of slow disk syncs in a row after which Redis is assumed to use `appendfsync everysec`.
+
+This inference is used when the server does not allow reading its configuration.
+"""
 ACL_REMEDY = "allow the user to run INFO, EVAL, EVALSHA, WAITAOF and all stream commands"
 MINIMUM_VERSION = (7, 2)
 MINIMUM_WITHOUT_AOF = (7, 0)
-"""The scripts declare flags, which older servers do not know."""
+"""The oldest supported Redis version if no append-only file is required.
+
+The Lua scripts declare script flags, which older versions do not support.
+"""
 EXACT_WAITAOF_VERSION = (8, 0)
-"""Valkey and an older Redis can answer WAITAOF before the sync: https://github.com/redis/redis/pull/13793."""
+"""The first Redis version in which WAITAOF replies only after the data is really synced to disk.
+
+Valkey and older Redis versions can reply too early: https://github.com/redis/redis/pull/13793.
+"""
 OPT_OUT = "or accept that with persistence: optional in the Spill"
 READS = frozenset(
     {
@@ -48,20 +57,21 @@ READS = frozenset(
         "ZRANGE",
     }
 )
-"""Commands that need not wait for replicas."""
+"""The read-only Redis commands. Unlike writes, they need not wait for replicas to acknowledge them."""
 
 
 class Channel(Enum):
-    """Selects the connection of a session that a batch uses."""
+    """Selects which of the connections to a Redis server carries a batch of commands."""
 
     APPEND = "append"
     WORK = "work"
 
 
 class RedisSession:
-    """Three connections to one server process: for appends, for AOF syncs and for everything else.
+    """A set of three connections to the same Redis server process.
 
-    They are separate because WAITAOF blocks its connection. The session ends when any of them breaks.
+    One carries appends, one waits for disk syncs, and one carries all other commands. They are separate because WAITAOF
+    blocks its connection until the sync is done. If any of them breaks, the whole session ends.
     """
 
     def __init__(
@@ -72,11 +82,11 @@ class RedisSession:
         on_ended: Callable[[], None],
         sentinels: Sentinels | None = None,
     ) -> None:
-        """`on_ended` is called when the session ends, before any waiting caller is woken."""
+        """Create an unopened session. `on_ended` is called when it ends, before any waiting caller is woken."""
         self.run_id = ""
         """ID of the server process, which changes with every restart."""
         self.waits_for_syncs = False
-        """Whether a synced write is known to wait for the disk, whatever `appendfsync` is."""
+        """Whether this server's WAITAOF is known to wait for the disk, whatever its `appendfsync` setting."""
         self._settings_denied_at = -math.inf
         self._slow_syncs = 0
         self.lost: asyncio.Future[SpillUnavailableError] = asyncio.get_running_loop().create_future()
@@ -96,7 +106,11 @@ class RedisSession:
         self._send_append = self._writer(self._append, is_synced=settings.durability == "always" and address.persistent)
 
     def _writer(self, connection: PipelinedConnection, *, is_synced: bool) -> Send:
-        """Return the function that writes through a connection, and waits for the disk and replicas as required."""
+        """Return the function with which to send write commands over `connection`.
+
+        With `is_synced`, the function also waits until the writes are on disk. If writes are guarded against a Sentinel
+        failover, it also waits for the replicas.
+        """
         send: Send = partial(self._run, connection)
         if is_synced:
             send = partial(self._run_synced, connection)
@@ -105,14 +119,15 @@ class RedisSession:
         return GroupCommitter(send).run if is_synced or self._guard else send
 
     @property
-    def failover_risk(self) -> str:
-        """Why a planned Sentinel failover could lose confirmed writes at present, or ""."""
-        return self._guard.risk if self._guard else ""
+    def failover_risk(self) -> FailoverRisk | None:
+        """Why a planned Sentinel failover could lose confirmed writes at present, if it could."""
+        return self._guard.risk if self._guard else None
 
     async def appendfsync(self) -> str:
-        """Return the server's setting, or "" if it is hidden and slow syncs do not reveal it.
+        """Return the Redis server's `appendfsync` setting, or "" if it is unknown.
 
-        Raises `SpillUnavailableError`.
+        If the server does not allow reading the setting, but its recent disk syncs were slow, return `everysec`. Raises
+        `SpillUnavailableError`.
         """
         if time.monotonic() >= self._settings_denied_at + DENIED_SECONDS:
             (reply,) = await self._read([("CONFIG", "GET", "appendfsync")])
@@ -153,7 +168,10 @@ class RedisSession:
         return await self._send_work(commands)
 
     async def run_fence(self, commands: Sequence[Command]) -> list[Reply]:
-        """Run commands, then wait until all earlier writes are on disk. Raises `SpillUnavailableError`."""
+        """Run commands on the connection for disk syncs, then wait until all earlier writes are on disk.
+
+        There is no wait if the server need not keep an append-only file. Raises `SpillUnavailableError`.
+        """
         if not self._address.persistent:
             return await self._run(self._fence, commands)
         return await run_durably(self._fence, commands)
@@ -214,12 +232,18 @@ class RedisSession:
 
 
 def _setting(reply: Reply) -> str:
-    """Convert a reply to CONFIG GET. Hosted servers often forbid that command, or return nothing."""
+    """Return the setting's value from the result of CONFIG GET, or "" if the result is an error or is empty.
+
+    Hosted servers often forbid that command, or return nothing.
+    """
     return "" if isinstance(reply, ResponseError) or not reply else str(reply[1].decode())
 
 
 class GroupCommitter:
-    """Batches the commands submitted during one WAITAOF or WAIT, so that they share the next one."""
+    """Batches concurrent Redis writes, so that they share one wait for the disk (WAITAOF) or replicas (WAIT).
+
+    Writes that arrive while one batch is waiting are collected, and sent together as the next batch.
+    """
 
     def __init__(self, commit: Send) -> None:
         self._commit = commit
@@ -302,12 +326,15 @@ def check_server(info: dict[str, str], deployment: Deployment, *, persistent: bo
 
 
 def evicts_expiring_keys(policy: str) -> bool:
-    """Return whether a policy evicts keys with an expiry, and no others. Backlogs and leases are in keys without."""
+    """Return whether a Redis `maxmemory-policy` evicts only keys that have an expiry time.
+
+    Such a policy is safe for backlogs and leases, because their keys have no expiry time.
+    """
     return policy.startswith("volatile-")
 
 
 def check_sync(appendfsync: str) -> None:
-    """Raise `SpillCheckError` if Redis never syncs its append-only file."""
+    """Raise `SpillCheckError` if Redis has `appendfsync no`, because writes cannot then be confirmed on disk."""
     if appendfsync == "no":
         raise SpillCheckError(
             "appendfsync", "no", "set it to everysec or always, otherwise writes cannot be confirmed on disk"

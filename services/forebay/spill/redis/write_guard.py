@@ -1,15 +1,16 @@
-"""Guards the confirmed writes of a Sentinel deployment against a planned failover.
+"""Prevents a planned Sentinel failover from losing Redis writes that were reported as successful.
 
-After a replica's promotion, the old master accepts writes for about ten seconds, and then discards them. A write that
-every promotable replica has is safe, and is confirmed in any state but the last. While such a replica lacks confirmed
-writes, the service warns. The state decides what happens to a write that such a replica lacks:
+After a replica is promoted, the old master keeps accepting writes for about ten seconds, and then discards them. A
+write is therefore safe only if every replica that could be promoted has it. A safe write is confirmed to its caller in
+every state except ENDED. For any other write, the result depends on the state:
 
-| State        | When                                                   | The write is                               |
-|--------------|--------------------------------------------------------|--------------------------------------------|
-| STEADY       | No Sentinel reports a failover                         | Confirmed                                  |
-| UNCERTAIN    | A replica has just left, and a Sentinel is not heard   | Held; STEADY follows after SPREAD_SECONDS  |
-| FAILING_OVER | A Sentinel reports a failover, or did before a silence | Held; ENDED follows after HOLD_SECONDS     |
-| ENDED        | There is another master, or the session has ended      | Failed; its service repeats it             |
+- STEADY: no Sentinel reports a failover. The write is confirmed. The service shows a warning for as long as a replica
+  that could be promoted lacks confirmed writes.
+- UNCERTAIN: a replica has just disconnected and a Sentinel does not answer, so that Sentinel may have promoted the
+  replica. The write is delayed. If no failover is reported within `SPREAD_SECONDS`, the state returns to STEADY.
+- FAILING_OVER: a Sentinel reports a failover, or did so before the Sentinels stopped answering. The write is delayed.
+  After `HOLD_SECONDS`, the state becomes ENDED.
+- ENDED: there is a new master, or the connection to this one has closed. The write fails, and the service repeats it.
 """
 
 import asyncio
@@ -19,7 +20,7 @@ from collections import deque
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from enum import Enum, auto
-from typing import NoReturn
+from typing import NamedTuple, NoReturn
 
 from redis.exceptions import ResponseError
 
@@ -33,18 +34,28 @@ from forebay.spill.redis.sentinel_reports import REPLACING, MasterReport, Stage,
 from forebay.spill.redis.sentinels import Sentinels
 
 TIMED_SURVEYS = 50
-"""Number of recent surveys whose minimum duration is the Sentinels' round trip. A busy service inflates the mean."""
+"""Number of recent queries to the Sentinels from which their round-trip time is estimated.
+
+The estimate is the shortest duration, because a busy service would inflate the mean.
+"""
 REPORT_SECONDS = 0.04
-"""Time for which a report is used. A Sentinel shows a failover for two ticks of at least 50 ms before it promotes."""
+"""Seconds for which a Sentinel's report that no failover is in progress is used, beyond the query's round trip.
+
+A Sentinel reports a failover for at least 100 ms (two of its timer ticks) before it promotes a replica, so this time
+must be shorter than that.
+"""
 SPREAD_SECONDS = 3.0
-"""Time in which the news of a promotion reaches the Sentinels that did not lead it."""
+"""Seconds allowed for all Sentinels to learn that the one leading a failover has promoted a replica."""
 HOLD_SECONDS = 10.0
-"""Time after which a held write is reported as an outage."""
+"""Seconds after which a write that is delayed by a failover is reported as an outage."""
 WATCH_SECONDS = 1.0
 
 
 class State(Enum):
-    """See the module's table."""
+    """The state of a possible Redis failover, as far as the Sentinels have reported it.
+
+    It decides whether a write that a replica lacks is confirmed, delayed or failed; see the module docstring.
+    """
 
     STEADY = auto()
     UNCERTAIN = auto()
@@ -52,13 +63,32 @@ class State(Enum):
     ENDED = auto()
 
 
+class FailoverRisk(NamedTuple):
+    """A reason why a planned failover could lose confirmed writes."""
+
+    description: str
+    """The cause and its remedy."""
+    is_surplus_entry: bool = False
+    """Whether the risk is only that a Sentinel counts an extra replica, which the master does not have.
+
+    That may be a backup client or an old address. All replicas of the master are up to date.
+    """
+
+
 class ReplicatedWriteGuard:
-    """Guards the writes of one session. Its coroutines raise `SpillUnavailableError`."""
+    """Delays or fails the writes to a Redis master if a Sentinel failover could lose them.
+
+    One guard serves one `RedisSession`. Its async methods can raise `SpillUnavailableError`.
+    """
 
     def __init__(
         self, sentinels: Sentinels, master: Endpoint, read: Send, end: Callable[[SpillUnavailableError], None]
     ) -> None:
-        """`read` sends unguarded commands to the master, and `end` ends the session."""
+        """Create the guard that keeps a Sentinel failover from losing confirmed writes.
+
+        `read` sends commands to the Redis master directly, without this protection. `end` is called with an error to
+        close the connections to that master.
+        """
         self._sentinels = sentinels
         self._master = master
         self._read = read
@@ -68,9 +98,9 @@ class ReplicatedWriteGuard:
         self._wait = ReplicaWait()
         self._replication = Replication()
         self._reports: list[MasterReport] = []
-        """The last reports about this master. They outlast a silence of all Sentinels."""
+        """The Sentinels' latest reports about this Redis master. They are kept while no Sentinel answers."""
         self._heard = 0
-        """Number of Sentinels that answered the last survey."""
+        """Number of Sentinels that reported on this Redis master when they were last asked."""
         self._replica_left_at = -math.inf
         self._steady_until = -math.inf
         self._survey_seconds: deque[float] = deque(maxlen=TIMED_SURVEYS)
@@ -78,40 +108,50 @@ class ReplicatedWriteGuard:
         self._watching: asyncio.Task[None] | None = None
 
     @property
-    def risk(self) -> str:
-        """Why a planned failover could lose confirmed writes at present, with the remedy; or ""."""
+    def risk(self) -> FailoverRisk | None:
+        """The reason that a planned Sentinel failover could currently lose confirmed writes, or None if it is safe."""
         if not self._wait.is_permitted:
-            return "the Redis user may not run WAIT: grant it +wait"
+            return FailoverRisk("the Redis user may not run WAIT: grant it +wait")
         if not self._heard:
-            return f"no Sentinel answers and knows the master {self._master}: restore the Sentinels"
-        excluded = {replica for each in self._reports for replica in each.excluded or ()}
-        if not self._could_promote_another(self._wait.holders(self._replication, excluded)):
-            return ""
-        if any(each.excluded is None for each in self._reports):
-            return (
-                f"a replica of {self._master} lags or is gone, and the service cannot check whether a Sentinel could "
-                "promote it: grant the Sentinels' user +sentinel|replicas, let the replica catch up, "
-                "or run SENTINEL RESET on each Sentinel if it is gone"
-            )
-        problem = f"a replica of {self._master} lags, is being synchronized or is cut off"
-        return f"{problem}, and a Sentinel could promote it: let it catch up, or stop it"
+            return FailoverRisk(f"no Sentinel answers and knows the master {self._master}: restore the Sentinels")
+        excluded = {replica for report in self._reports for replica in report.excluded or ()}
+        replication = self._replication.without_backups()
+        holders = [held for held in self._wait.holders(self._replication, excluded) if held in replication.replicas]
+        unsafe = [report for report in self._reports if replication.could_promote_another(report, holders)]
+        if not unsafe:
+            return None
+        if any(report.excluded is not None for report in unsafe):
+            problem = f"a replica of {self._master} lags, is being synchronized or is cut off"
+            return FailoverRisk(f"{problem}, and a Sentinel could promote it: let it catch up, or stop it")
+        unchecked = (
+            "the service cannot check whether a Sentinel could promote it: "
+            "grant the Sentinels' user +sentinel|replicas, or run SENTINEL RESET on each Sentinel"
+        )
+        if len(holders) < max(len(replication.replicas), self._sentinels.most_replicas):
+            problem = f"a replica of {self._master} lags or is gone"
+            return FailoverRisk(f"{problem}, and {unchecked} if it is gone. Otherwise, let it catch up")
+        problem = f"a Sentinel counts a replica that {self._master} does not have, such as a backup or an old address"
+        return FailoverRisk(f"{problem}, and {unchecked}", is_surplus_entry=True)
 
     async def open(self) -> None:
-        """Learn of the replicas, and keep watching them and the Sentinels."""
+        """Query the master's replicas and the Sentinels, and start watching them in the background."""
         await self._refresh()
         if self._state is State.FAILING_OVER and self._could_promote_another(self._replication.responsive):
             self._fail(REPLACING.format(self._master))  # Every write would be held.
         self._watching = asyncio.create_task(self._watch())
 
     async def close(self, reason: str) -> None:
-        """Stop watching, and fail the writes that are held with `reason`."""
+        """Stop watching, and fail with `reason` the writes whose confirmation is being delayed."""
         self._state, self._end_reason = State.ENDED, self._end_reason or reason
         if self._watching:
             self._watching.cancel()
             await asyncio.wait([self._watching])
 
     async def run(self, send: Send, commands: Sequence[Command]) -> list[Reply]:
-        """Send commands that write, and return their replies once they may be confirmed."""
+        """Send write commands to the Redis master, and return their replies.
+
+        During a possible failover, the replies are delayed until the failover cannot lose the writes.
+        """
         awaited = self._wait.awaited
         online = self._replication.having()
         try:
@@ -120,7 +160,7 @@ class ReplicatedWriteGuard:
             self._sentinels.note_failover()
             self._fail(f"Redis rejected WAIT: {error}")
         # Even a replica that is down counts here, because it can return and be promoted between two surveys.
-        known = max([len(self._replication.replicas), *(each.replicas for each in self._reports)])
+        known = max([len(self._replication.replicas), *(report.replicas for report in self._reports)])
         if copies < awaited:
             await self._skip_replicas(copies)
         elif copies < known:
@@ -130,7 +170,11 @@ class ReplicatedWriteGuard:
         return replies
 
     async def _skip_replicas(self, copies: int) -> None:
-        """Go on with fewer replicas, after asking every Sentinel whether one was promoted."""
+        """Make later writes wait for only `copies` replicas, because the others have not kept up.
+
+        First ask every Sentinel for the failover state, since a replica also stops acknowledging writes when it is
+        promoted.
+        """
         await self._read_replication()
         async with self._asking:
             if len(self._replication.having()) < self._wait.awaited:
@@ -139,12 +183,16 @@ class ReplicatedWriteGuard:
             self._wait.reduce(copies)
 
     async def _hold(self, copies: int, online: Collection[Replica]) -> None:
-        """Wait until every promotable replica has a write that `copies` of `online` have, or the state is STEADY."""
+        """Wait until a write is safe from being lost in a failover.
+
+        It is safe once every replica that a Sentinel could promote has it, or once no failover is in progress. `online`
+        lists the replicas that were online when the write was sent, and `copies` of them have acknowledged it.
+        """
         deadline = time.monotonic() + HOLD_SECONDS
         await self._read_replication()
         # A replica that has reconnected shows the offset 0 until its next report, so it counts as one that has left.
-        offsets = {each.endpoint: each.offset for each in self._replication.replicas}
-        left = [each for each in online if offsets.get(each.endpoint, -1) < each.offset]
+        offsets = {replica.endpoint: replica.offset for replica in self._replication.replicas}
+        left = [replica for replica in online if offsets.get(replica.endpoint, -1) < replica.offset]
         offset = self._replication.acknowledged_by(copies - len(left))
         while self._could_promote_another(self._replication.having(offset)):
             if self._state is State.FAILING_OVER:
@@ -158,7 +206,7 @@ class ReplicatedWriteGuard:
             await self._read_replication()
 
     def _could_promote_another(self, holders: Collection[Replica]) -> bool:
-        return any(self._replication.could_promote_another(each, holders) for each in self._reports)
+        return any(self._replication.could_promote_another(report, holders) for report in self._reports)
 
     async def _update_state(self) -> None:
         now = time.monotonic()
@@ -178,7 +226,7 @@ class ReplicatedWriteGuard:
         if report and report.endpoint != self._master:
             self._sentinels.note_failover()
             self._fail(f"the Sentinels have replaced the master {self._master} with {report.endpoint}")
-        own = [each for each in reports if each.endpoint == self._master]
+        own = [seen for seen in reports if seen.endpoint == self._master]
         self._reports, self._heard = own or self._reports, len(own)
         self._state = self._next_state(report)
         # A distant Sentinel's report must not expire on its way, or each write would wait for another.
@@ -190,7 +238,7 @@ class ReplicatedWriteGuard:
         if report.stage is not Stage.SETTLED:
             return State.FAILING_OVER
         # The master cannot tell a promoted replica from a dead one.
-        is_one_unheard = any(each.sentinels > self._heard for each in self._reports)
+        is_one_unheard = any(seen.sentinels > self._heard for seen in self._reports)
         if is_one_unheard and time.monotonic() < self._replica_left_at + SPREAD_SECONDS:
             return State.UNCERTAIN
         return State.STEADY
@@ -209,6 +257,10 @@ class ReplicatedWriteGuard:
     async def _read_replication(self) -> None:
         (reply,) = await self._read([("INFO", "replication")])
         self._replication = Replication.parse(reply)
+        # SENTINEL RESET lowers the number, so that a replica that was removed on purpose is no longer expected.
+        expected = self._sentinels.most_replicas
+        listed = max((report.replicas for report in self._reports), default=expected)
+        self._sentinels.most_replicas = max(min(expected, listed), self._replication.without_backups().count_alive())
 
     def _raise_if_ended(self) -> None:
         if self._state is State.ENDED:
