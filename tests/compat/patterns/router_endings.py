@@ -62,6 +62,23 @@ async def pipeline_that_ends_with_a_manual_ack_stage(site):
     return "at most one is lost" if lost <= 1 else f"{lost} are lost"
 
 
+@pattern(200, broken_in="0.10.0")
+async def import_that_drains_and_then_ends_its_local_collector(site):
+    async def collect(thread, message):
+        rows.append(message.body)
+
+    rows = []
+    async with Process.connect(site.router, "import") as process:
+        collector = await process.thread("import-collector", collect)
+        reader = await process.thread("import-reader")
+        for _ in range(200):
+            reader.send("import-collector", "row")
+            await reader.drain()
+        await process.flush()
+        await collector.end()
+    return len(rows)
+
+
 @pattern(0, since="0.8.0", broken_in="0.9.0")
 async def process_that_ends_while_it_resends_dropped_messages(site):
     """It runs in a process of its own, because the fault blocks the event loop."""

@@ -42,6 +42,21 @@ async def test_drain_yields_after_every_multicast(attach, method):
         assert turns[-1] == number
 
 
+@pytest.mark.parametrize("method", ["send", "send_confirmed"])
+async def test_drain_lets_a_handler_in_the_same_process_keep_up(attach, method):
+    async def count(thread, message):
+        handled.append(message.body)
+
+    handled = []
+    process = await attach()
+    await process.thread("bob", count)
+    alice = await process.thread("alice")
+    for number in range(1, 201):
+        getattr(alice, method)("bob", "row")
+        await alice.drain()
+        assert len(handled) == number
+
+
 @pytest.mark.parametrize("balanced", [False, True])
 async def test_request_fails_when_the_process_that_has_received_it_crashes(router, attach, balanced):
     process = await attach()

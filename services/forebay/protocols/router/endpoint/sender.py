@@ -1,4 +1,4 @@
-"""`Sender`: the part of a thread that sends."""
+"""`Sender`: the sending half of a named thread (message endpoint)."""
 
 from collections.abc import Callable
 from functools import partial
@@ -26,26 +26,38 @@ from forebay.protocols.router.thread_queue import QueueLimits
 from forebay.util.misuse import not_bytes
 
 _new_tuple = tuple.__new__
-"""Builds a `Marker` in half the time that its constructor takes."""
+"""Creates a named tuple directly. For a message ID (`Marker`), this takes half the time of the constructor."""
 TrackedSend = Callable[[str, bytes, Fields | None, Settle], Marker]
-"""Takes a message's name, body and fields, and the callback for its outcome."""
+"""The type of a function that sends one message and reports its outcome to a callback.
+
+Its arguments are the message's name, body and fields, and the callback. It returns the message's ID.
+"""
 
 
 class Sender(OutcomeReporter):
-    """Passes messages to local threads, outboxes and balancers."""
+    """The sending half of a named thread.
+
+    It passes each message to a local recipient, a send buffer or a load balancer.
+    """
 
     _process: SenderHost
 
     def __init__(
         self, process: SenderHost, name: str, incarnation: int, limits: QueueLimits, *, manual_ack: bool = False
     ) -> None:
-        """Use `Process.thread` instead. `incarnation` is a multiple of `MAX_INCARNATIONS`."""
+        """Create the sending half of a Router thread. Programs create threads with `Process.thread`.
+
+        `incarnation` is a number that uniquely identifies the thread. It is a multiple of `MAX_INCARNATIONS`.
+        """
         super().__init__(process, name, incarnation, limits, manual_ack=manual_ack)
         self._recipients = RecipientTable(self, process, self._requests)
         self._burst = Burst()
 
     def batch_sender(self, recipient: str, flags: int, ttl: int, *, balanced: bool, handled: bool) -> TrackedSend:
-        """Return a function like `send_confirmed`, with a callback for a future. Internal: valid until an await."""
+        """Return a function that sends one message to `recipient` and reports its outcome to a callback.
+
+        The function can be called repeatedly, but only until the caller next awaits something. Internal.
+        """
         if balanced:
             return partial(self._balance_tracked, recipient, flags, ttl)
         return partial(self._send_tracked, self._confirming_recipient(recipient, flags), flags, ttl, handled)
@@ -86,6 +98,7 @@ class Sender(OutcomeReporter):
         head = to.head._replace(ttl=ttl, flags=flags)
         message = Message(head, to.sequence + 1, name, body, fields and check_fields(fields))
         to.sequence += 1
+        self._burst.end()
         to.target.push_confirmed(message, self, settle)
         return message.marker
 
@@ -121,6 +134,7 @@ class Sender(OutcomeReporter):
             head = Header(self.address, recipient.address, recipient.number, ttl, flags, deadline)
         elif head.flags != flags or head.ttl != ttl:
             head = recipient.head = Header(self.address, recipient.address, recipient.number, ttl, flags)
+        self._burst.end()
         target.push(Message(head, sequence, name, body, fields and check_fields(fields), correlation), self)
         return _new_tuple(Marker, (self.address, recipient.number, sequence))
 
@@ -165,7 +179,11 @@ class Sender(OutcomeReporter):
         settle: Settle | None = None,
         deadline: float = 0.0,
     ) -> Marker:
-        """Send to one member of a group. Without `settle`, a failure is reported according to the flags."""
+        """Send a message to one member of a group, through the group's load balancer.
+
+        The callback `settle` receives the outcome. Without it, `flags` determines whether a failure is reported as an
+        event.
+        """
         try:
             body = bytes(body)
         except TypeError:
@@ -189,34 +207,57 @@ class Sender(OutcomeReporter):
             raise SendBufferFullError(window.recipient, window.nbytes, limit)
 
     def upstream_of(self, parcel: pb.Parcel) -> Upstream:
-        """Return the upstream of a load-balanced parcel or a probe that the thread has sent. Internal."""
+        """Return the endpoints of this process whose handlers led to a load-balanced message being sent.
+
+        `parcel` contains the message, or is the search for a group member to take it. Internal.
+        """
         return self._recipients.upstream_of(parcel)
 
     def upstream_of_multicast(self, message: Message) -> Upstream:
-        """Return the upstream of a multicast that the thread has sent. Internal."""
+        """Return the Router threads of this process whose handlers caused a multicast to be sent.
+
+        `message` is a multicast from this thread. Internal.
+        """
         return self._recipients.upstream_of_multicast(message)
 
     def note_echo(self, last: Message) -> None:
-        """Record that the thread's multicasts up to this one have come back to its process. Internal."""
+        """Record that this endpoint's multicasts, up to `last`, have been delivered back to its own process.
+
+        Multicasts pass through the router even for group members in the same process. Internal.
+        """
         self._recipients.note_echo(last.head.incarnation, last.sequence)
 
     def has_remote_member_for(self, job: Message) -> bool:
-        """Return whether another process can take a job that the thread has sent. Internal."""
+        """Return whether a group member in another process can take the load-balanced message `job`.
+
+        `job` is a message that this Router thread has sent. The result is False once this thread has stopped. Internal.
+        """
         return self.state < STOPPED and self._recipients.has_remote_member_for(job)
 
     def finish(self) -> int:
-        """Also leave new load-balanced messages to other processes, if they have members. Internal."""
+        """Begin the endpoint's shutdown, and return the number of queued broadcasts that were discarded.
+
+        The endpoint stops accepting new messages from other processes, except replies. From now on, its own
+        load-balanced messages go to group members in other processes if possible. Internal.
+        """
         self._recipients.prefer_other_processes()
         return super().finish()
 
     def has_work(self) -> bool:
-        """Also count the jobs and multicasts for this process, because they pass a router. Internal."""
+        """Return whether the shutdown must still wait for this endpoint.
+
+        That is so while it has messages to handle or acknowledge, or has sent group messages that an endpoint of the
+        same process may still receive. Internal.
+        """
         return super().has_work() or self._recipients.has_local_jobs() or self._recipients.has_local_multicasts()
 
     def is_flushed(self) -> bool:
-        """Return whether every message that the thread has sent has a receipt. Internal."""
+        """Return whether every message sent by this Router thread has been acknowledged or has failed. Internal."""
         return self._recipients.empty
 
     def forget_idle(self, before: float) -> None:
-        """Discard the state of recipients that were last used before `before`. Internal."""
+        """Discard the send state for each recipient that has not been sent to since the time `before`.
+
+        The state of a recipient with unacknowledged messages is kept. Internal.
+        """
         self._recipients.forget_idle(before)
