@@ -1,24 +1,31 @@
-"""A durable subscription as a source, and a conduit URI as a destination."""
+"""Lets a shovel read from a durable conduit subscription, or publish to a conduit URI."""
 
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 
 from forebay.api.v1alpha1.shovel import ConduitDestination, ConduitSource
-from forebay.client.conduitservice import ConduitClient, Consumer, Publisher, SamplesLostError
+from forebay.client.conduitservice import ConduitClient, Consumer, Publisher
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.pb.store.v1.store_pb2 import Message
-from forebay.protocols.conduit.audience import NO_SUBSCRIBER
+from forebay.protocols.conduit.deliver_call import DeliverCall
 from forebay.runtime.grpc.proto_wire import field_header
 from forebay.shovel.endpoints import BATCH_MESSAGES, FIRST_HOP, Envelope, Location, Outcome, Source, Stream
 
 PREFETCH = 4 * BATCH_MESSAGES
-"""Further batches arrive while one is being delivered and another acknowledged."""
+"""Maximum number of samples that the shovel has received from a subscription and not acknowledged.
+
+It is large enough for further batches to arrive while one batch is being delivered and another is being acknowledged.
+"""
 BODY = Message.BODY_FIELD_NUMBER
 URI_HEADER, PEER_HEADER = "x-conduit-uri", "x-conduit-peer"
 
 
 class SubscriptionReader(Source):
-    """Consumes a durable subscription, whose positions ascend and are never used twice within an incarnation."""
+    """A shovel source that consumes a durable conduit subscription.
+
+    Each sample's position in the subscription is used for deduplication. Positions increase, and are not reused unless
+    the subscription is deleted and created again.
+    """
 
     cumulative = True
 
@@ -28,7 +35,7 @@ class SubscriptionReader(Source):
         self._name = name
 
     async def read(self) -> list[Envelope]:
-        """See `Source`."""
+        """Wait for deliveries of the subscription, and return their samples in order."""
         batch = []
         for delivery in await self._consumer.read():
             stream, address = Stream(delivery.incarnation, ordered=True), delivery.uri.strip("/").replace("/", ".")
@@ -40,18 +47,18 @@ class SubscriptionReader(Source):
         return batch
 
     async def ack(self, batch: Sequence[Envelope]) -> None:
-        """See `Source`."""
+        """Acknowledge the last sample of `batch`, and with it all earlier ones."""
         last = batch[-1]
         await self._consumer.ack(last.receipt, last.number - last.receipt.position + 1)
 
     async def backlog(self) -> int:
-        """See `Source`."""
+        """Return the number of unacknowledged samples in the subscription."""
         return (await self._client.subscription(self._name)).samples
 
 
 @asynccontextmanager
 async def open_subscription(spec: ConduitSource, location: Location, _: str) -> AsyncIterator[SubscriptionReader]:
-    """Create the subscription if the spec asks for that, and become its consumer."""
+    """Open a durable conduit subscription as a shovel's source. Create it first if `spec.create` is set."""
     async with ConduitClient.connect(*location) as client:
         if new := spec.create:
             await client.create_subscription(
@@ -66,7 +73,10 @@ async def open_subscription(spec: ConduitSource, location: Location, _: str) -> 
 
 
 class SampleWriter:
-    """Publishes reliable samples, and waits until a subscription has taken them."""
+    """A shovel destination that publishes messages as reliable conduit samples.
+
+    A message counts as delivered once a subscription has received it.
+    """
 
     def __init__(self, publisher: Publisher, *, durable: bool = False, skip_suspended: bool = False) -> None:
         self._publisher = publisher
@@ -74,21 +84,20 @@ class SampleWriter:
         self._skip_suspended = skip_suspended
 
     async def send(self, batch: Sequence[Envelope], on_blocked: Callable[[str], None]) -> Outcome:
-        """See `Destination`."""
+        """Publish the message bodies of `batch` as conduit samples, in one attempt.
+
+        Returns the messages that must be retried or are undeliverable.
+        """
         publisher = self._publisher
         # Unlike `Publisher.deliver`, this returns after one attempt, so that the shovel can report why it waits.
         if obstacle := await publisher.obstacle(durable=self._durable, skip_suspended=self._skip_suspended):
             return Outcome(list(batch), obstacle)
-        client, lost, unmatched = publisher.client, publisher.lost_samples, publisher.unmatched
-        result, taken = await publisher.attempt(
-            [envelope.message.body for envelope in batch], skip_suspended=self._skip_suspended
-        )
-        if publisher.lost_samples > lost and not (self._skip_suspended and taken):
-            return Outcome(list(batch), str(SamplesLostError(publisher.lost_samples - lost, "a subscriber was away")))
-        if taken < result.accepted:
-            # A problem would make the shovel back off, and offer a subscriber that has just appeared only one sample.
-            is_for_new_subscriber = (publisher.client, publisher.unmatched) == (client, unmatched)
-            return Outcome(list(batch[taken:]), "" if is_for_new_subscriber else NO_SUBSCRIBER)
+        samples = [envelope.message.body for envelope in batch]
+        call = DeliverCall(samples, durable=self._durable, skip_suspended=self._skip_suspended)
+        result, verdict = await publisher.attempt(call)
+        if verdict.must_repeat:
+            # Only a problem makes the shovel back off, and continue with a single sample.
+            return Outcome(list(batch[verdict.delivered :]), verdict.problem)
         rest = list(batch[result.accepted :])
         if result.reason != "SAMPLE_TOO_LARGE":
             return Outcome(rest, (result.problem or "the node did not accept all samples") if rest else "")
@@ -103,7 +112,10 @@ class SampleWriter:
 
 @asynccontextmanager
 async def open_uri(spec: ConduitDestination, location: Location, shovel: str) -> AsyncIterator[SampleWriter]:
-    """Attach to a node, and declare a publisher that waits for window space indefinitely."""
+    """Connect to a conduit node, and yield a shovel destination that publishes samples to `spec.uri`.
+
+    If the publisher's send window is full, it waits without a time limit.
+    """
     async with ConduitClient.connect(*location) as client, client.attach(shovel, retry_timeout=0) as attachment:
         publisher = await attachment.publisher(spec.uri, reliable=True, congestion=pb.CONGESTION_BLOCK, deadline=0)
         yield SampleWriter(publisher, durable=spec.durable, skip_suspended=spec.skip_suspended)

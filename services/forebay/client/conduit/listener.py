@@ -1,4 +1,4 @@
-"""Forwards the core's callbacks to the publishers and event handlers of an embedded node."""
+"""Forwards the protocol engine's callbacks to the publishers and event handlers of an embedded node."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from forebay.client.conduit.event_callbacks import EventCallbacks
 from forebay.protocols.conduit.declarations.events import DeclarationChange, DeclarationKind
 from forebay.protocols.conduit.listener import Listener
 from forebay.protocols.conduit.transport.notifier import Notifier
-from forebay.protocols.conduit.unmatched import DiscardWarning
+from forebay.protocols.conduit.unmatched import DISCARD_REMEDY, DISCARDED, ThrottledWarning
 from forebay.util.library_log import LibraryLogger
 
 if TYPE_CHECKING:
@@ -26,18 +26,21 @@ log = LibraryLogger(__name__)
 
 
 class Changes(Notifier):
-    """Counts its wake-ups, for a task that was busy instead of waiting."""
+    """Wakes the tasks that wait for a change in the node's state, and counts the wake-ups.
+
+    A task that was busy can compare the count to see whether it has missed a change.
+    """
 
     count = 0
 
     def wake(self) -> None:
-        """See `Notifier`."""
+        """Wake all waiting tasks."""
         self.count += 1
         super().wake()
 
 
 class NodeListener(Listener):
-    """It also counts the node's lost samples."""
+    """Receives the protocol core's events for an embedded node, and counts the node's lost samples."""
 
     def __init__(
         self,
@@ -47,23 +50,34 @@ class NodeListener(Listener):
         on_loss: Callable[[DeliveryLoss], object] | None,
     ) -> None:
         self.changes = Changes()
-        """Woken after each event, and when spilled samples were sent."""
+        """Wakes the tasks that wait for the node's state to change.
+
+        The listener triggers it after each peer or declaration event. It also triggers it after sending samples from a
+        publisher's overflow buffer.
+        """
         self.callbacks = EventCallbacks()
         self.lost = 0
         self.reason = ""
-        """The cause of the latest loss."""
+        """The reason why samples were most recently lost, or an empty string if none were."""
         self.on_subscriber: Callable[[], None] = lambda: None
-        """Called, outside of the core, after a subscription changed while samples are spilled."""
+        """Called when subscriptions change while a publisher has samples in its in-memory overflow buffer.
+
+        The call is scheduled on the event loop, so it never runs inside the protocol engine.
+        """
         self._publishers = publishers
         self._on_peer = on_peer
         self._on_declaration = on_declaration
         self._on_loss = on_loss
-        self._discard_warning = DiscardWarning()
+        self._discard_warning = ThrottledWarning(DISCARDED)
         self._logged: set[tuple[bytes, str, str]] = set()
-        """The losses logged since the last session event. During an outage, every write can repeat one."""
+        """The sample losses that were already logged, as (peer ID, URI, reason).
+
+        During an outage every write can report the same loss, and this set suppresses the repeats. It is cleared when a
+        peer's session changes.
+        """
 
     def peer_changed(self, event: PeerEvent) -> None:
-        """Report a session event."""
+        """Pass a change in a peer's session, such as its start or end, to the application's `on_peer` callback."""
         self._logged.clear()
         if self._on_peer:
             self.callbacks.follow(self._on_peer(event))
@@ -82,12 +96,12 @@ class NodeListener(Listener):
             log.warning("a declaration was refused", uri=event.uri or str(event.rid), reason=event.reason)
         if self._on_declaration:
             self.callbacks.follow(self._on_declaration(event))
-        if event.kind is DeclarationKind.SUBSCRIBER and any(each.aside for each in self._publishers.values()):
+        if event.kind is DeclarationKind.SUBSCRIBER and any(publisher.aside for publisher in self._publishers.values()):
             asyncio.get_running_loop().call_soon(self.on_subscriber)
         self.changes.wake()
 
     def delivery_failed(self, loss: DeliveryLoss) -> None:
-        """Count, log and report samples that were not acknowledged."""
+        """Count and log samples that a peer never acknowledged, and pass the loss to the `on_loss` callback."""
         self.lost += loss.count
         self.reason = loss.reason
         if loss.publisher in self._publishers:
@@ -100,16 +114,16 @@ class NodeListener(Listener):
             self.callbacks.follow(self._on_loss(loss))
 
     def samples_discarded(self, discard: Discard) -> None:
-        """Count and log accepted samples that no subscriber took."""
+        """Add samples that reached no subscriber to their publisher's `unmatched` count, and log a warning."""
         if discard.publisher in self._publishers:
             self._publishers[discard.publisher].unmatched += discard.samples
-        self._discard_warning.record(discard.uri, discard.samples)
+        self._discard_warning.record(discard.samples, uri=discard.uri, remedy=DISCARD_REMEDY)
 
     def spill(self, publisher: int, samples: Sequence[bytes]) -> None:
-        """Append samples to a publisher's spill buffer."""
+        """Keep samples that do not fit into a publisher's send window in its in-memory overflow buffer."""
         self._publishers[publisher].spill(samples)
 
     def capacity_available(self, publisher: int) -> None:
-        """Move a publisher's spilled samples to the window."""
+        """Move samples from a publisher's in-memory spill buffer to its send window, which has space again."""
         self._publishers[publisher].capacity_available()
         self.changes.wake()

@@ -8,9 +8,10 @@ from math import inf
 from typing import TYPE_CHECKING, Protocol
 
 from forebay.client.conduit.errors import ExpiredError, SpillFullError
-from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE, describe_suspension, next_attempt_size
+from forebay.protocols.conduit.audience import POLL_INTERVAL, UNRELIABLE, describe_suspension
 from forebay.protocols.conduit.conduits.discards import Attempt
 from forebay.protocols.conduit.conduits.publisher import Congestion, waits_forever
+from forebay.protocols.conduit.deliver_call import NOT_STORED, AttemptReport, AttemptVerdict, DeliverCall
 from forebay.protocols.conduit.errors import SettingError
 from forebay.util.aliases import renamed
 from forebay.util.library_log import LibraryLogger
@@ -20,63 +21,80 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from forebay.client.conduit.gatherer import Gatherer
+    from forebay.protocols.conduit.attempt_outcome import AttemptOutcome
     from forebay.protocols.conduit.audience import Audience
     from forebay.protocols.conduit.conduits.publisher import Write
     from forebay.protocols.conduit.participant import Participant
 
 WRITES_PER_YIELD = 64
-"""Writes after which to yield to the event loop even if the window has space, so that receiving continues."""
+"""Number of writes after which a publisher yields to the event loop, so that the node keeps receiving.
+
+It applies even if the send window has space.
+"""
 BYTES_PER_YIELD = 256 << 10
-"""The same limit for the size of writes that never give up, because they do not wait while the path can take them."""
+"""Number of written bytes after which a publisher yields to the event loop.
+
+This applies to a publisher that blocks on a full send window without a deadline. Its writes return without waiting as
+long as the network keeps up, so other tasks would not get to run.
+"""
 UNSPILL_BATCH = 256
-"""Spilled samples moved to the window at a time."""
+"""Number of samples moved at a time from a publisher's in-memory overflow buffer to its send window."""
 _REMOVED = -2
-"""The number of a removed publisher. -1 means none to the gatherer."""
+"""A placeholder that replaces a publisher's numeric ID once the publisher has been removed.
+
+It must differ from -1, which the write buffer (`Gatherer`) uses for "no publisher".
+"""
 
 log = LibraryLogger(__name__)
 
 
 class Writer(Protocol):
-    """The node, as its publishers use it."""
+    """The interface of an embedded conduit node through which its publishers write samples."""
 
     gatherer: Gatherer
 
     @property
     def participant(self) -> Participant:
-        """The protocol core."""
+        """The node's low-level conduit protocol API."""
 
     def write(self, number: int, samples: Sequence[bytes]) -> Write:
-        """Write samples and send the completed datagrams."""
+        """Write samples for the publisher with the ID `number`, and send the datagrams that are complete."""
 
     def unspill(self, number: int, samples: Sequence[bytes]) -> int:
-        """Write spilled samples and return how many were consumed."""
+        """Move samples from a publisher's overflow buffer to its send window.
+
+        Returns how many of them the publisher can remove from the buffer.
+        """
 
     def spill_ended(self, number: int) -> None:
-        """Resume direct writes, because the spill buffer is empty."""
+        """Let a publisher write directly to its send window again, because its overflow buffer is now empty."""
 
     async def written(self, write: Write) -> None:
-        """Wait until no sample of a write is pending."""
+        """Wait until none of the samples in `write` is still waiting for space in the send window."""
 
     async def pause(self, number: int) -> None:
-        """Give other tasks a turn, and a nearby peer the time to catch up with a publisher."""
+        """Yield to the event loop, and wait briefly if a low-latency peer is falling behind the publisher."""
 
     async def discovered(self, congestion: Congestion, deadline: float) -> None:
-        """Wait until the node knows the subscriptions of its peers, if it has only just opened."""
+        """If the node has only just opened, wait until it has learned which subscriptions its peers have."""
 
     def is_matched(self, number: int) -> bool:
         """Return whether a publisher has a subscriber."""
 
     def audience(self, number: int) -> Audience:
-        """Return who would get a publisher's samples."""
+        """Describe the subscribers that would receive a publisher's samples now."""
 
     def is_reliable(self, number: int) -> bool:
         """Return whether a publisher's samples are acknowledged."""
 
     async def settled(self, number: int, position: int | None = None) -> int:
-        """Wait until the connected peers have answered a publisher's samples, and return how many it has lost."""
+        """Wait until the connected peers have acknowledged or refused a publisher's samples.
+
+        Returns the total number of samples that the publisher has lost so far.
+        """
 
     def gather(self, number: int, *, in_burst: bool) -> None:
-        """Gather a publisher's next writes if they follow closely."""
+        """Start combining a publisher's writes into batches if they come in quick succession."""
 
     def forget_publisher(self, number: int) -> None:
         """Remove a publisher."""
@@ -91,13 +109,13 @@ class Publisher:
     ) -> None:
         self.number = number
         self._slot = number
-        """Its number for as long as that is its own."""
+        """The publisher's numeric ID in the protocol engine, or `_REMOVED` once another publisher may reuse that ID."""
         self.dropped = 0
         """Number of samples dropped because the window was full, with `Congestion.DROP`."""
         self.unmatched = 0
-        """Number of samples that no subscriber took."""
+        """Number of published samples that reached no subscriber."""
         self.lost_samples = 0
-        """Number of reliable samples that a subscribing peer had not taken when it closed or its session ended."""
+        """Number of reliable samples that a subscribing peer had not confirmed when it closed or its session ended."""
         self._writer = writer
         self._gatherer = writer.gatherer
         self._congestion = congestion
@@ -110,12 +128,15 @@ class Publisher:
 
     @property
     def aside(self) -> int:
-        """Number of samples in the in-memory spill buffer."""
+        """Number of samples that wait in memory because they did not fit into the publisher's send window."""
         return len(self._spilled)
 
     @property
     def matched(self) -> bool:
-        """Whether samples would reach a subscriber now. Wait for it with `Node.until`."""
+        """Whether a sample written now would reach a subscriber.
+
+        To wait for a subscriber, call `node.until(lambda: publisher.matched)`.
+        """
         return self._writer.is_matched(self._slot)
 
     async def write(self, samples: Sequence[bytes]) -> int:
@@ -168,7 +189,7 @@ class Publisher:
         return write
 
     def _is_yield_due(self, samples: Sequence[bytes]) -> bool:
-        """Count the size of a write, and return whether other tasks must now get a turn."""
+        """Count the bytes of a write, and return whether the publisher must now yield to the event loop."""
         if waits_forever(self._congestion, self._deadline):
             self._unyielded_bytes += sum(map(len, samples))
         if self._writes % WRITES_PER_YIELD and self._unyielded_bytes < BYTES_PER_YIELD:
@@ -177,16 +198,18 @@ class Publisher:
         return True
 
     async def deliver(self, samples: Sequence[bytes], *, durable: bool = False, skip_suspended: bool = False) -> int:
-        """Publish samples until a subscription has taken each into its queue. They may arrive more than once.
+        """Publish samples, and wait until each one is in the queue of at least one subscription.
 
-        This waits while there is an `obstacle`, and repeats the samples if their outcome is unknown, so limit it with
-        `asyncio.timeout` if necessary. Failed attempts count in `lost_samples`, and so for `drained`.
+        The call waits while delivery is not possible, and `obstacle` returns the reason. Limit the wait with
+        `asyncio.timeout` if necessary. Samples whose outcome is unknown are sent again, so they may arrive more than
+        once. The samples of failed attempts are counted in `lost_samples`, so `drained` reports them too.
 
         Args:
             samples: The payloads.
             durable: Whether a durable subscription must have stored them.
-            skip_suspended: Whether to stop waiting for a suspended peer once another subscription has the samples.
-                What that peer misses counts in `lost_samples`. A gateway is still awaited.
+            skip_suspended: Whether to stop waiting for a suspended peer once another subscription has the samples. A
+                peer is suspended if it has stopped responding, but may still resume its session. The samples that it
+                misses count in `lost_samples`. A peer that is a gateway is never skipped.
 
         Returns:
             The number of attempts, which is the most times that a sample can have arrived.
@@ -198,54 +221,65 @@ class Publisher:
         if not self._writer.is_reliable(self._slot):
             raise SettingError(UNRELIABLE)
         refuse_single("samples", samples)
-        attempts, rest = 1, list(samples)
-        size = len(rest)
-        while rest:
-            lost, _ = await self._until_outcome(None, skip_suspended=skip_suspended)
-            await self._until_deliverable(durable=durable, skip_suspended=skip_suspended)
-            write = await self._write(Attempt(rest[:size]))
-            accepted = write.written + write.spilled
-            lost_now, taken = await self._until_outcome(write.position, skip_suspended=skip_suspended)
-            taken = min(accepted, taken) if skip_suspended or lost_now == lost else 0
-            rest = rest[taken:]
-            size = next_attempt_size(size, accepted, taken)
-            if taken < accepted:
-                attempts += 1
+        call = DeliverCall(samples, durable=durable, skip_suspended=skip_suspended)
+        while call.remaining:
+            verdict = await self._attempt(call)
+            if verdict.problem == NOT_STORED:
+                _log_wait(call, NOT_STORED)
+            if verdict.must_repeat:
                 await asyncio.sleep(POLL_INTERVAL)
-        return attempts
+        return call.attempts
+
+    async def _attempt(self, call: DeliverCall) -> AttemptVerdict:
+        """Write the next samples of a `deliver` call once, and wait to learn whether subscribers received them."""
+        # The loss of an earlier sample would otherwise void this attempt.
+        lost_before, _ = await self._until_outcome(call, None)
+        await self._until_deliverable(call)
+        write = await self._write(Attempt(call.next_batch()))
+        accepted = write.written + write.spilled
+        if call.durable:
+            self._writer.participant.node.publisher(self._slot).require_storage(write.position, accepted)
+        lost, outcome = await self._until_outcome(call, write.position)
+        report = AttemptReport(
+            accepted, outcome.taken, lost=lost - lost_before, has_suspended_peer=bool(outcome.suspended_peer)
+        )
+        return call.record(report)
 
     def obstacle(self, *, durable: bool = False, skip_suspended: bool = False) -> str:
-        """Return why samples would not be delivered now, or "".
+        """Return why samples published now would not be delivered, or an empty string if nothing prevents it.
 
         Args:
-            durable: Whether they need a durable subscription.
-            skip_suspended: See `deliver`.
+            durable: Whether the samples must reach a durable subscription.
+            skip_suspended: Whether to ignore suspended peers, whose sessions have timed out but may still resume.
         """
         return self._writer.audience(self._slot).obstacle(durable=durable, skip_suspended=skip_suspended)
 
-    async def _until_outcome(self, position: int | None, *, skip_suspended: bool) -> tuple[int, int]:
-        """Wait for the samples from a position, or for the latest one. Return the numbers of lost and taken samples."""
-        core, first, reported = self._writer.participant.node, position, b""
+    async def _until_outcome(self, call: DeliverCall, position: int | None) -> tuple[int, AttemptOutcome]:
+        """Wait until it is known whether the samples from `position` on were delivered.
+
+        If `position` is None, only the latest sample is checked. Returns the number of samples that the publisher has
+        lost so far, and the delivery outcome.
+        """
+        core = self._writer.participant.node
+        first = position
         while True:
             lost = await self._writer.settled(self._slot, position)
             if first is None:
                 first = core.publisher(self._slot).position - 1
-            outcome = core.outcome(self._slot, first, skip_suspended=skip_suspended)
+            outcome = core.outcome(self._slot, first, skip_suspended=call.skip_suspended)
             if not outcome.waiting:
-                return lost, outcome.taken
-            if outcome.suspended_peer != reported:
-                reported = outcome.suspended_peer
-                log.warning("samples are waiting", reason=describe_suspension(reported, skip_suspended=skip_suspended))
+                return lost, outcome
+            _log_wait(call, describe_suspension(outcome.suspended_peer, skip_suspended=call.skip_suspended))
             await asyncio.sleep(POLL_INTERVAL)
 
-    async def _until_deliverable(self, *, durable: bool, skip_suspended: bool) -> None:
+    async def _until_deliverable(self, call: DeliverCall) -> None:
         await self._writer.discovered(self._congestion, self._deadline)
-        reported = ""
-        while obstacle := self.obstacle(durable=durable, skip_suspended=skip_suspended):
+        previous = ""
+        while obstacle := self.obstacle(durable=call.durable, skip_suspended=call.skip_suspended):
+            if obstacle == previous:  # A subscriber that is just connecting needs no warning.
+                _log_wait(call, obstacle)
+            previous = obstacle
             await asyncio.sleep(POLL_INTERVAL)
-            if obstacle != reported and obstacle == self.obstacle(durable=durable, skip_suspended=skip_suspended):
-                log.warning("samples are waiting", reason=obstacle)
-                reported = obstacle
 
     def close(self) -> None:
         """Remove the publisher. Samples that are still in its spill buffer are reported as lost.
@@ -258,16 +292,22 @@ class Publisher:
         self._spilled.clear()
 
     def detach(self) -> None:
-        """Stop using the number, which the next publisher may get. Internal: called by the node."""
+        """Make this removed publisher forget its numeric ID.
+
+        The node may give that ID to a new publisher. Internal: called by the node.
+        """
         self._slot = _REMOVED
 
     def spill(self, samples: Sequence[bytes]) -> None:
-        """Append samples to the spill buffer. Internal: called by the node."""
+        """Keep samples that do not fit into the send window in an overflow buffer. Internal: called by the node."""
         self._spilled += samples
         self._spilled_bytes += sum(map(len, samples))
 
     def capacity_available(self) -> None:
-        """Move spilled samples to the window. Internal: called by the node when there is space or a subscriber."""
+        """Send the samples that wait in the publisher's overflow buffer, as far as they fit.
+
+        They are sent only if there is a subscriber. Internal: called by the node when there is space or a subscriber.
+        """
         aside = self._spilled
         while aside:
             if not self.matched:
@@ -281,3 +321,8 @@ class Publisher:
         self._writer.spill_ended(self._slot)
 
     room = capacity_available  # its former name
+
+
+def _log_wait(call: DeliverCall, reason: str) -> None:
+    if call.note_wait(reason):
+        log.warning("samples are waiting", reason=reason)

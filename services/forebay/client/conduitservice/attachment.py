@@ -1,4 +1,4 @@
-"""A client's attachment to a node, which owns its publishers, subscribers and other declarations."""
+"""A client's session with a conduit node, which owns the client's publishers, subscribers and other declarations."""
 
 import asyncio
 import math
@@ -36,29 +36,49 @@ log = LibraryLogger(__name__)
 
 
 class Attachment:
-    """A session with the service. Create it with `ConduitClient.attach` and use it with `async with`.
+    """A client's session with a conduit node, in which it declares publishers and subscribers.
 
-    If the connection is lost, it reattaches and repeats all declarations, while publishers and subscriptions wait.
-    Methods raise `ClosedError` outside the `async with` block. A block that succeeds ends once the running queries are
-    answered and the batches in flight have their outcomes, but after five seconds at the latest.
+    Create it with `ConduitClient.attach`, and use it with `async with`. Its methods raise `ClosedError` outside that
+    block.
+
+    If the connection is lost, the attachment reconnects and repeats all declarations. Publishers and subscriptions wait
+    in the meantime. When the block ends without an error, the attachment waits up to five seconds to finish answering
+    queries and to learn the outcomes of the batches in flight.
     """
 
     @renamed(patience="retry_timeout")
     def __init__(self, stub: ConduitServiceStub, program: str, retry_timeout: float = math.inf) -> None:
-        """`retry_timeout` is the number of seconds to keep trying to reattach."""
+        """Prepare a client session with a conduit node.
+
+        `program` is the client's display name. After a lost connection, the session tries to reconnect for
+        `retry_timeout` seconds.
+        """
         self._stub = stub
         self._stream = AttachmentStream(stub, program, retry_timeout)
         self._stream.on_reattached = self._warn_of_gap
         self._stream.on_event = self._warn_of_refusal
         self._resources: WeakKeyDictionary[Publisher | Subscription, int | str] = WeakKeyDictionary()
-        """Filled before declaring, because a refusal can overtake the response."""
+        """The ID or URI of the conduit resource that each publisher and subscription uses.
+
+        It is recorded before the declaration is sent, because a refusal can arrive before the response.
+        """
         self._handles = count(1)
         self._rids: dict[int, int] = {}
-        """Current selection and binding IDs, by the ID first returned to the application."""
+        """Maps the application's numeric IDs for URIs and URI patterns to the IDs that the node uses now.
+
+        It covers the IDs from the methods `selection` and `binding`. After a reconnect, the node may assign new IDs,
+        while the application keeps its original ones.
+        """
         self._undoing: set[asyncio.Future[Any]] = set()
-        """Withdrawals of cancelled declarations. A new declaration waits for them, because it could conflict."""
+        """Background tasks that each undo a declaration, because the call that made it was cancelled.
+
+        A new declaration waits for these tasks, so that it cannot conflict with one that is being undone.
+        """
         self._undoing_resources: set[asyncio.Future[Any]] = set()
-        """The same for resources. They wait for all peers, so they delay only other resources."""
+        """Background tasks that each undo a resource declaration, because the call that made it was cancelled.
+
+        These tasks wait for all peers, which can be slow. Therefore only new resource declarations wait for them.
+        """
 
     async def __aenter__(self) -> Self:
         await self._stream.begin()
@@ -77,18 +97,18 @@ class Attachment:
             if is_successful(error):
                 await hand_over(self._finish())
             else:
-                await asyncio.gather(*(each.write_merged() for each in self._declared(Publisher)))
+                await asyncio.gather(*(publisher.write_merged() for publisher in self._declared(Publisher)))
 
     async def _finish(self) -> None:
         # The handler of a query may publish.
-        await asyncio.gather(*(each.finish() for each in self._declared(QueryResponder)))
-        await asyncio.gather(*(each.finish() for each in self._declared(Publisher)))
+        await asyncio.gather(*(responder.finish() for responder in self._declared(QueryResponder)))
+        await asyncio.gather(*(publisher.finish() for publisher in self._declared(Publisher)))
 
     async def _close(self, *, is_hurried: bool) -> None:
         try:
-            for each in list(self._stream.declarations.values()):
-                if not isinstance(each, UnaryDeclaration):  # Those end with the stream.
-                    await self._withdraw(each, is_hurried=is_hurried)
+            for declared in list(self._stream.declarations.values()):
+                if not isinstance(declared, UnaryDeclaration):  # Unary declarations end with the stream.
+                    await self._withdraw(declared, is_hurried=is_hurried)
         finally:
             await self._stream.close()
 
@@ -103,7 +123,7 @@ class Attachment:
             await self._forget(declared)
 
     def _declared(self, kind: type[T]) -> list[T]:
-        return [each for each in self._stream.declarations.values() if isinstance(each, kind)]
+        return [declared for declared in self._stream.declarations.values() if isinstance(declared, kind)]
 
     @property
     def peer_id(self) -> bytes:
@@ -112,21 +132,26 @@ class Attachment:
 
     @property
     def attachments(self) -> int:
-        """Number of successful attaches; greater than 1 after a reconnect."""
+        """Number of times that this session has connected to the node; greater than 1 after a reconnect."""
         return self._stream.attachments
 
     @property
     def attached(self) -> bool:
-        """Whether it is attached to the node at present. This is false while it reconnects."""
+        """Whether this client's session with the conduit node is open. It is False while the client reconnects."""
         return self._stream.is_attached
 
     @property
     def ended(self) -> asyncio.Future[None]:
-        """Completes when the attachment has closed, or with the error for which it has given up reconnecting."""
+        """A future that completes when this session with the node has closed.
+
+        If the client has given up reconnecting, the future fails with the error that caused that.
+        """
         return self._stream.end_signal.future()
 
     def events(self) -> AsyncIterator[pb.DeclarationEvent]:
-        """Iterate over refusals and conflicts of declarations. Beyond 1,000 unread ones, it skips some and logs that.
+        """Iterate over the events that report a refused or conflicting declaration.
+
+        Up to 1,000 unread events are buffered. Beyond that, events are dropped, and the loss is logged.
 
         Returns:
             An async iterator of the unread events, followed by new ones as they arrive.
@@ -146,7 +171,7 @@ class Attachment:
         durability: "pb.Durability | None" = None,
         unicast: bool = False,
     ) -> pb.DeclareResourceResponse:
-        """Define a resource and wait until all peers have accepted it.
+        """Define a resource, which is a URI with a numeric ID, and wait until the connected peers have accepted it.
 
         Args:
             uri: The resource's URI.
@@ -195,7 +220,7 @@ class Attachment:
         return pb.DeclareSelectionResponse(declaration=handle, rid=sid)
 
     async def binding(self, rid: int, *, globally: bool = False) -> pb.DeclareBindingResponse:
-        """Declare an additional ID for the URI of a resource or selection.
+        """Declare a binding: an additional numeric ID for a URI or URI pattern that already has an ID.
 
         Args:
             rid: The ID of the resource or selection.
@@ -217,7 +242,9 @@ class Attachment:
         return pb.DeclareBindingResponse(declaration=handle, rid=sid)
 
     async def token(self, uri: str) -> int:
-        """Declare a liveliness token, which peers see until it is undeclared or the attachment ends.
+        """Declare a liveliness token, which shows peers that this client is reachable.
+
+        The token lasts until you call `undeclare` or this session with the node ends.
 
         Args:
             uri: The token's URI.
@@ -255,9 +282,10 @@ class Attachment:
             congestion: Policy for samples that do not fit into the transmit window. Default: the node's policy.
             deadline: Seconds that a batch waits for window space; 0 is unlimited. Default: the node's deadline.
             conduit: Number of the multicast conduit to send on.
-            switching: Whether to use a peer's unicast conduit while that peer is the only subscriber.
+            switching: Whether to switch from multicast to unicast while only one peer subscribes.
             history: Number of recent reliable samples to retain for late subscribers.
-            merge: Whether to join small batches that are sent without waiting for their outcomes into larger ones.
+            merge: Whether to combine small batches into larger ones. This applies if you send several batches
+                without waiting for their outcomes.
 
         Returns:
             The publisher.
@@ -293,7 +321,7 @@ class Attachment:
         period: pb.Period | None = None,
         guard: Sequence[tuple[Publisher, int]] = (),
     ) -> Subscription:
-        """Declare a subscriber.
+        """Subscribe to the samples of a resource, or of all resources that match a pattern.
 
         Args:
             resource: A URI, a pattern, or the ID of a resource or selection.
@@ -319,7 +347,7 @@ class Attachment:
                 history=history,
                 slow=slow,
                 queued_samples=queued_samples,
-                guard=[pb.GuardedWrite(publisher=each.number, size=size) for each, size in guard if not each.over],
+                guard=[pb.GuardedWrite(publisher=pub.number, size=size) for pub, size in guard if not pub.over],
                 **self._resource(resource),
             )
 
@@ -368,7 +396,7 @@ class Attachment:
             await clean_up(self._stream.undeclare(declarations.pop(number)))
 
     async def _declare(self, declared: Redeclarable, undoing: set[asyncio.Future[Any]] | None = None) -> int:
-        """Declare something for the life of the attachment and return the application's handle for it."""
+        """Make a declaration on the node, register it to be repeated after reconnects, and return its handle."""
         stream, client = self._stream, b""
         undoing = self._undoing if undoing is None else undoing
         if undoing:
@@ -378,6 +406,8 @@ class Attachment:
                 client = await stream.attached()
                 # Only the response has the number that is needed to withdraw the declaration.
                 await undo_if_cancelled(declared.declare(self._stub, client), partial(self._undo, declared), undoing)
+        if stream.error:  # It ended while the response was on its way, and failed only the registered declarations.
+            declared.fail(stream.error)
         return self._register(declared)
 
     def _register(self, declared: Redeclarable) -> int:
@@ -392,7 +422,11 @@ class Attachment:
     async def _declare_id(
         self, label: str, call: Callable[[ConduitServiceStub, bytes], Awaitable[DeclaredId]]
     ) -> tuple[int, int]:
-        """Declare a selection or binding. Return its handle and its first ID, which stays valid after reattaching."""
+        """Declare a numeric ID for a URI pattern (a selection) or for an existing resource (a binding).
+
+        Returns two numbers: the handle for `undeclare`, and the declared ID. The application can keep using that ID
+        after a reconnect.
+        """
         first: list[int] = []
 
         async def declare(stub: ConduitServiceStub, client: bytes) -> DeclaredId:
@@ -406,24 +440,28 @@ class Attachment:
 
         return await self._declare(UnaryDeclaration(label, declare)), first[0]
 
-    async def _forget(self, each: Redeclarable) -> pb.UndeclareResponse | None:
+    async def _forget(self, declared: Redeclarable) -> pb.UndeclareResponse | None:
         declarations = self._stream.declarations
-        for handle in [handle for handle, other in declarations.items() if other is each]:
+        for handle in [handle for handle, other in declarations.items() if other is declared]:
             del declarations[handle]
             with suppress(ServiceError, ClosedError), service_errors(channel_of(self._stub)):
-                return await self._stream.undeclare(each)
+                return await self._stream.undeclare(declared)
         return None
 
     def _warn_of_gap(self, hint: dict[str, str]) -> None:
-        if subscriptions := sum(isinstance(each, Subscription) for each in self._stream.declarations.values()):
+        if subscriptions := sum(isinstance(declared, Subscription) for declared in self._stream.declarations.values()):
             log.warning("samples may have been missed while reconnecting", subscriptions=subscriptions, **hint)
 
     def _warn_of_refusal(self, event: pb.DeclarationEvent) -> None:
-        """Log an event that may explain a lack of samples. It does not say which client made the declaration."""
+        """Log a warning if a declaration was refused for a resource that this client uses.
+
+        The refusal may explain why samples are missing. The event does not say which client made the declaration, so
+        this method compares the resource's URI and ID.
+        """
         refused = event.declaration
         names = ({"uri": refused.uri}, {"rid": refused.rid})
-        used = (self._resource(resource) for each, resource in self._resources.items() if not each.over)
-        if refused.peer_id == self.peer_id and any(each in names for each in used):
+        used = (self._resource(resource) for user, resource in self._resources.items() if not user.over)
+        if refused.peer_id == self.peer_id and any(name in names for name in used):
             log.warning("a declaration was refused", uri=refused.uri or str(refused.rid), reason=event.reason)
 
     def _resource(self, resource: int | str) -> dict[str, Any]:

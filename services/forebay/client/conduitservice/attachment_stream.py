@@ -23,89 +23,123 @@ from forebay.util.library_log import LibraryLogger
 
 BACKOFF = BackoffSettings(0.2, 2.0)
 MAX_EVENTS = 1000
-"""Maximum unread events. Beyond it the oldest are dropped."""
+"""Maximum number of declaration events that are queued for the application. The oldest are dropped beyond it."""
 UNAVAILABLE_CODES = frozenset(
     {grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.CANCELLED, grpc.StatusCode.DEADLINE_EXCEEDED}
 )
 DETACHED_REASONS = frozenset({"NOT_ATTACHED", "NOT_DECLARED"})
-"""Error reasons which mean that the service lost the attachment or is a different instance."""
+"""Error reasons which mean that the conduit service does not know this client's session or declaration.
+
+Either the service has lost the session, or the call has reached another instance of the service.
+"""
 
 StreamLostCallback = Callable[[bytes, AioRpcError], None]
-"""Reports a lost stream, with its client token and the cause: see `AttachmentStream.cut`."""
+"""A callback that is told when a gRPC stream fails. It receives the client's session token and the error."""
 
 
 TIMEOUT = 60.0
-"""Timeout of a declaration in seconds. It is long because the node waits for peers, which may be unreachable."""
+"""Timeout in seconds of a gRPC call that declares or undeclares something, such as a publisher.
+
+It is long because the node waits for its peers, and they may be unreachable.
+"""
 
 log = LibraryLogger(__name__)
 
 
 class Redeclarable(Protocol):
-    """A declaration that is repeated after reattaching."""
+    """A declaration, such as a publisher or subscriber, that is made again after the client reconnects to the node."""
 
     writes: bool
-    """If True, it is redeclared after the others, so that subscribers are in place for what it sends immediately."""
+    """Whether this declaration sends samples, as a publisher does.
+
+    After a reconnect, the client declares its subscribers first and its senders afterward. The subscribers then receive
+    even the first samples.
+    """
     last: bool
-    """If True, it is redeclared after all others: a token, or a subscriber whose guard names publishers."""
+    """Whether this declaration must be repeated after all others when the client reconnects.
+
+    It is true for a liveliness token. It is also true for a subscriber that was declared with a `guard`, because the
+    guard refers to publishers, which must exist first.
+    """
     number: int
-    """Declaration number in the current attachment."""
+    """The ID that the node gave this declaration in the client's current session."""
     client: bytes
-    """Token of the attachment that it is declared under."""
+    """Opaque ID of the client's session with the node, in which this declaration was made."""
 
     @property
     def over(self) -> bool:
-        """Whether it is closed and must not be redeclared."""
+        """Whether the declaration is closed, so that it must not be made again after a reconnect."""
         ...
 
     async def declare(self, stub: ConduitServiceStub, client: bytes) -> None:
-        """Declare it under a client token. Raises `AioRpcError`."""
+        """Make the declaration in the client session that the token `client` identifies. Raises `AioRpcError`."""
 
     def lost(self) -> None:
-        """Handle the loss of the connection. `declare` is called again after reattaching."""
+        """Handle the loss of the connection to the node. `declare` is called again once the client has reconnected."""
 
     def fail(self, error: Exception) -> None:
-        """Handle a permanent failure."""
+        """Handle an error that ends this declaration permanently."""
 
 
 class AttachmentStream:
-    """Keeps one program attached to a node."""
+    """Keeps a client's session with a conduit node open, and repeats its declarations after each reconnect."""
 
     def __init__(self, stub: ConduitServiceStub, program: str, retry_timeout: float = math.inf) -> None:
-        """`retry_timeout` is the number of seconds to keep trying to reattach."""
+        """Prepare to open a client session with a conduit node.
+
+        `program` is the client's display name. After a lost connection, the client tries to reconnect for
+        `retry_timeout` seconds.
+        """
         self.declarations: dict[int, Redeclarable] = {}
-        """Declarations in their original order, by the handle that the application knows."""
+        """The client's publishers, subscribers and other declarations, in the order of their creation.
+
+        Each key is the number by which the application refers to the declaration.
+        """
         self.client = b""
-        """Token of the current attachment."""
+        """Token with which the node identifies this client's current session."""
         self.peer_id = b""
         self.attachments = 0
-        """Number of successful attaches."""
+        """Number of times that the client has successfully opened a session with the node."""
         self.on_reattached: Callable[[dict[str, str]], None] = lambda _: None
-        """Called with `StreamAges.hint` after the declarations have been repeated."""
+        """Called after a reconnect, once the client has repeated all its declarations.
+
+        The argument is a dict of extra log fields. It has a hint if a proxy seems to limit the duration of calls.
+        """
         self.on_event: Callable[[pb.DeclarationEvent], None] = lambda _: None
-        """Called when an event arrives, whether or not the application reads it."""
+        """Called for each declaration event from the node, even if the application never reads those events."""
         self.end_signal = EndSignal()
+        self.error: Exception | None = None
+        """The error that has permanently ended the client's session with the node, or None."""
         self._stub = stub
         self._program = program
         self._retrying = StreamRetry("attaching", BACKOFF, retry_timeout, SystemClock(), channel_of(stub))
         self._call: Any = None
         self._cause: AioRpcError | None = None
-        """The error for which the call was cancelled."""
+        """The error of a failed gRPC stream, if that failure made the client end its session and reconnect.
+
+        The method `cut` sets it. Otherwise it is None.
+        """
         self._attached = asyncio.Event()
         self._events: deque[pb.DeclarationEvent] = deque(maxlen=MAX_EVENTS)
         self._missed = 0
-        """Events that the node or this queue has dropped since the last warning."""
+        """Number of declaration events that were dropped because the application read them too late.
+
+        It is reset whenever a warning reports them.
+        """
         self._changed = asyncio.Event()
-        self._error: Exception | None = None
         self._running: asyncio.Task[None] | None = None
 
     @property
     def is_attached(self) -> bool:
-        """Whether the node has the attachment and its declarations at present."""
-        return self._attached.is_set() and self._error is None
+        """Whether the client's session with the node is open, with all of its declarations in place."""
+        return self._attached.is_set() and self.error is None
 
     async def begin(self) -> None:
-        """Attach and stay attached. Raises `ServiceError` if the service is unavailable."""
-        self.end_signal.future()  # Another thread could not create it.
+        """Open the client's session with the node, and start a task that reopens it after failures.
+
+        Raises `ServiceError` if the service is unavailable.
+        """
+        self.end_signal.future()  # Create the future now, because another thread could not.
         try:
             with service_errors(channel_of(self._stub)):
                 await self._attach()
@@ -118,7 +152,7 @@ class AttachmentStream:
         self._running = asyncio.get_running_loop().create_task(self._run(), name="conduit: attached")
 
     async def close(self) -> None:
-        """Detach."""
+        """Close the client's session with the node."""
         self._fail(ClosedError("the attachment is closed"))
         if self._running:
             self._running.cancel()
@@ -127,25 +161,30 @@ class AttachmentStream:
             self._call.cancel()
 
     async def attached(self) -> bytes:
-        """Wait until attached and return the client token. Raises `ServiceError`, `ClosedError`."""
+        """Wait until the session with the node is open, and return its token. Raises `ServiceError`, `ClosedError`."""
         if self._running is None:
             raise ClosedError("the attachment is not open: use it within `async with`")
         await self._attached.wait()
-        if self._error:
-            raise self._error
+        if self.error:
+            raise self.error
         return self.client
 
     def cut(self, client: bytes, cause: AioRpcError) -> None:
-        """Reattach because another stream failed, unless `client` is already outdated.
+        """End the client's session and reconnect, because one of its gRPC streams has failed.
 
-        That stream may learn before this one why the service is stopping, so `cause` is the error that gets reported.
+        `client` is the session token of the failed stream. Nothing happens if that session has already been replaced.
+        `cause` is the stream's error. It is reported as the reason, because it may be the first error to say why the
+        service is stopping.
         """
         if client == self.client and self._call:
             self._cause = self._cause or cause
             self._call.cancel()
 
     async def undeclare(self, declared: Redeclarable) -> pb.UndeclareResponse | None:
-        """Withdraw a declaration from the node, unless it ended with an earlier attachment. Raises `AioRpcError`."""
+        """Remove a declaration, such as a publisher, from the node.
+
+        Nothing is sent if it belongs to an earlier session, because it ended with that session. Raises `AioRpcError`.
+        """
         if declared.client != self.client:
             return None
         request = pb.UndeclareRequest(client=declared.client, declaration=declared.number)
@@ -159,15 +198,18 @@ class AttachmentStream:
         return None
 
     async def events(self) -> AsyncIterator[pb.DeclarationEvent]:
-        """Yield declaration events. Raises `ServiceError` or `ClosedError` when the attachment ends."""
+        """Yield the node's events about declarations, such as the refusal of a resource.
+
+        Raises `ServiceError` or `ClosedError` when the client's session ends.
+        """
         while True:
             while self._events:
                 if self._missed:
                     log.warning("declaration events were dropped, because they were read too late", events=self._missed)
                     self._missed = 0
                 yield self._events.popleft()
-            if self._error:
-                raise self._error
+            if self.error:
+                raise self.error
             self._changed.clear()
             await self._changed.wait()
 
@@ -178,8 +220,8 @@ class AttachmentStream:
                     await self._follow()
                 except AioRpcError as error:
                     self._attached.clear()
-                    for each in self.declarations.values():
-                        each.lost()
+                    for declared in self.declarations.values():
+                        declared.lost()
                     await self._reattach(error)
         except (ServiceError, ClosedError) as error:
             self._fail(error)
@@ -202,7 +244,7 @@ class AttachmentStream:
         return response
 
     async def _follow(self) -> None:
-        """Queue events until the stream fails."""
+        """Read declaration events from the Attach stream and queue them for the application, until the stream fails."""
         while True:
             response = await self._read()
             self._missed += response.missed + max(0, len(self._events) + len(response.events) - MAX_EVENTS)
@@ -212,12 +254,15 @@ class AttachmentStream:
             self._changed.set()
 
     async def _reattach(self, error: AioRpcError) -> None:
-        """Reattach with backoff. Raises `ServiceError` on a permanent error or timeout."""
+        """Open a new session with the node, retrying with backoff, and repeat all declarations in it.
+
+        Raises `ServiceError` on a permanent error or timeout.
+        """
         while not self._attached.is_set():
             await self._retrying.wait_after(
                 error if error.code() in RETRYABLE_CODES or not is_lost(error) else failed(str(error.details())),
                 channel_of(self._stub),
-                retry=is_proxy_refusal(error),  # of a publisher's batch, which ends only that attachment
+                retry=is_proxy_refusal(error),  # A proxy that refuses a publisher's batch ends only that attachment.
             )
             try:
                 await self._attach()
@@ -231,33 +276,36 @@ class AttachmentStream:
                 self.on_reattached(self._retrying.ages.hint())
 
     async def _declare_again(self) -> None:
-        self.declarations = {handle: each for handle, each in self.declarations.items() if not each.over}
-        for handle, each in sorted(self.declarations.items(), key=lambda item: (item[1].last, item[1].writes)):
+        self.declarations = {handle: item for handle, item in self.declarations.items() if not item.over}
+        for handle, declared in sorted(self.declarations.items(), key=lambda item: (item[1].last, item[1].writes)):
             if handle not in self.declarations:
                 continue
             try:
                 with cancellable():
-                    await each.declare(self._stub, self.client)
-                if handle not in self.declarations and each.number:
+                    await declared.declare(self._stub, self.client)
+                if handle not in self.declarations and declared.number:
                     # It was withdrawn before its new number was known.
-                    await self.undeclare(each)
+                    await self.undeclare(declared)
             except AioRpcError as error:
                 if is_lost(error):
                     raise
                 self.declarations.pop(handle, None)
-                each.fail(from_rpc_error(error))
+                declared.fail(from_rpc_error(error))
 
     def _fail(self, error: Exception) -> None:
-        self._error = self._error or error
+        self.error = self.error or error
         self.end_signal.set(None if isinstance(error, ClosedError) else error)
-        for each in self.declarations.values():
-            each.fail(error)
+        for declared in self.declarations.values():
+            declared.fail(error)
         self._attached.set()
         self._changed.set()
 
 
 def is_lost(error: AioRpcError) -> bool:
-    """Return whether a call failed because the service or attachment was lost, rather than because of the request."""
+    """Return whether a call failed because the service was unreachable or had lost the client's session.
+
+    It returns False if the request itself was at fault.
+    """
     if error.code() in UNAVAILABLE_CODES or from_rpc_error(error).reason in DETACHED_REASONS:
         return True
     # gRPC itself refuses a request that is too large.
@@ -265,7 +313,7 @@ def is_lost(error: AioRpcError) -> bool:
 
 
 class DeclareResponse(Protocol):
-    """A response that carries a declaration number."""
+    """A gRPC response to a declare call. Its `declaration` field has the ID that the node gave the declaration."""
 
     declaration: int
 
@@ -274,30 +322,40 @@ A = TypeVar("A", bound=DeclareResponse)
 
 
 class UnaryDeclaration(Generic[A]):
-    """A declaration without a stream of its own: a resource, selection, binding or token."""
+    """A declaration that is made with a single gRPC call, and needs no stream.
+
+    Examples are a resource (a URI with a numeric ID) and a liveliness token.
+    """
 
     def __init__(
         self, declared: str, declare: Callable[[ConduitServiceStub, bytes], Awaitable[A]], *, last: bool = False
     ) -> None:
-        """The first argument is a label for the log; `declare` makes the call for a client token."""
+        """Prepare a declaration that is made with a single gRPC call.
+
+        `declared` is its label in the log. The function `declare` makes the call. It receives a stub and the token of
+        the client's session.
+        """
         self.writes = self.last = last
         self.number = 0
-        """Declaration number in the current attachment."""
+        """The ID that the node gave this declaration in the client's current session."""
         self.client = b""
         self.over = False
         self.answer: A
-        """The response in the current attachment."""
+        """The node's response to this declaration in the client's current session."""
         self._label = declared
         self._declare = declare
 
     async def declare(self, stub: ConduitServiceStub, client: bytes) -> None:
-        """Declare it under a client token. Raises `AioRpcError`."""
+        """Make the declaration in the client session that the token `client` identifies. Raises `AioRpcError`."""
         self.answer = await self._declare(stub, client)
         self.number, self.client = self.answer.declaration, client
 
     def lost(self) -> None:
-        """Handle the loss of the connection. `declare` is called again after reattaching."""
+        """Do nothing when the connection to the node is lost.
+
+        The client calls `declare` again once it has reconnected.
+        """
 
     def fail(self, error: Exception) -> None:
-        """Handle a permanent failure."""
+        """Log a warning that this declaration has failed permanently."""
         log.warning("declaration lost", what=self._label, problem=str(error))

@@ -1,11 +1,14 @@
-"""The spill queue of one publisher: an ordered queue that spans a write buffer, a Redis spool and a read buffer.
+"""A queue for the samples of one publisher that do not fit into its transmit window.
 
-- Samples leave in the order read buffer, Redis, write buffer. While any is queued, new ones queue behind it.
-- An entry stays in Redis until its receipt is settled, so a node that crashes sends it again.
-- If the only subscriber loses its session, its entries are sent again. With several subscribers they are not, because
-  the others would get duplicates. The loss is reported instead.
-- After a lost lease, Redis returns the entries in flight again. They are recognized by their IDs, and not sent twice.
-- While Redis is unusable, the write buffer takes no more samples once it holds some, so the publisher waits.
+Samples pass in order through an in-memory write buffer, a queue in Redis and an in-memory read buffer.
+
+- While any sample is queued, the publisher's new samples are queued too, which preserves their order.
+- A sent sample stays in Redis until it is acknowledged or reported as lost, so a node that crashes sends it again.
+- If the only subscriber loses its session, the unacknowledged samples are sent again. If there are several subscribers,
+  the samples are reported as lost instead, because resending would give the other subscribers duplicates.
+- After the node has lost and regained its lease on the queue, Redis returns the unacknowledged samples again. They are
+  recognized by their entry IDs and are not sent twice.
+- While Redis is unusable, the write buffer accepts samples only when it is empty, so the publisher has to wait.
 """
 
 from __future__ import annotations
@@ -35,11 +38,11 @@ if TYPE_CHECKING:
 BATCH = 256
 """Maximum samples per write, read or send."""
 BATCH_BYTES = 1024 * 1024
-"""Maximum bytes per write."""
+"""Maximum bytes of samples that a spill queue stores in one write to Redis. A single sample may exceed it."""
 
 
 class PublisherHandle:
-    """A core publisher, with the operations that its spill queue needs."""
+    """Wraps a publisher of the protocol core, and offers the operations that its spill queue needs."""
 
     def __init__(self, runtime: NodeRuntime, number: int, counters: SampleCounters) -> None:
         self.number = number
@@ -48,7 +51,7 @@ class PublisherHandle:
         self._counters = counters
         self._too_large = 0
         self.removal = self._publisher.removal
-        """Woken when the publisher is removed."""
+        """Notifies waiting tasks when the publisher is removed."""
 
     @property
     def settings(self) -> PublisherSettings:
@@ -57,28 +60,46 @@ class PublisherHandle:
 
     @property
     def lost(self) -> int:
-        """Accepted samples that were not acknowledged, or that were spilled and then too large for a new peer."""
+        """Number of this publisher's samples that the node accepted and then lost.
+
+        A sample is lost if a subscriber never acknowledged it. It is also lost if it waited in the spill queue and was
+        then too large for a peer that had joined meanwhile.
+        """
         return self._publisher.lost + self._too_large
 
     @property
     def discarded(self) -> int:
-        """Samples that were accepted for a subscriber, but that none took."""
+        """Number of this publisher's samples that reached no subscriber.
+
+        A sample counts only if a subscriber existed when it was published.
+        """
         return self._publisher.discarded
 
     @property
     def position(self) -> int:
-        """The position of the next sample that leaves for the subscribers."""
+        """The index that the publisher's next sample will get when it is sent to the subscribers."""
         return self._publisher.position
 
+    def require_storage(self, position: int, count: int) -> None:
+        """Mark `count` samples as counting as delivered only once a durable subscription has stored them.
+
+        `position` is the index of the first one among all samples of this publisher.
+        """
+        self._publisher.require_storage(position, count)
+
     def taken_from(self, position: int) -> int:
-        """Return how many samples follow from a position before one that no subscriber took."""
+        """Return how many consecutive samples have been delivered to a subscriber, starting at `position`.
+
+        `position` is an index among all samples of this publisher.
+        """
         return self._publisher.taken_from(position)
 
     @property
     def exists(self) -> bool:
-        """Whether the publisher still exists.
+        """Whether the publisher that this handle wraps still exists.
 
-        It is removed if its resource is refused, and its number may be reused.
+        The node removes a publisher when the declaration of its resource is refused. The publisher's numeric ID may
+        then be given to a different publisher.
         """
         try:
             return self._runtime.core.publisher(self.number) is self._publisher
@@ -87,19 +108,22 @@ class PublisherHandle:
 
     @property
     def has_subscribers(self) -> bool:
-        """Whether its samples currently have a local or remote subscriber."""
+        """Whether the publisher's samples currently have a local or remote subscriber."""
         targets = self._targets()
         return self.exists and self._publisher.named and bool(targets.peers or targets.own or targets.catching_up)
 
     @property
     def has_one_subscriber(self) -> bool:
-        """Whether its samples go to a single peer and to nobody else."""
+        """Whether the publisher's only subscriber is a single remote peer."""
         targets = self._targets()
         return len(targets.peers) == 1 and not (targets.own or targets.buffered)
 
     @property
     def may_overflow(self) -> bool:
-        """Whether a burst could overflow the window or a queue. The queues of other nodes have an unknown size."""
+        """Whether a burst of samples could overflow the transmit window or a subscriber's queue.
+
+        Remote subscribers always count as a risk, because the size of their queues is unknown.
+        """
         if not self.settings.always_waits:
             return True
         targets = self._targets()
@@ -109,11 +133,14 @@ class PublisherHandle:
         return self._runtime.core.declarations.own.targets(self.settings.rid)
 
     def check(self, samples: Sequence[bytes]) -> None:
-        """Raise `SampleTooLargeError` if writing the samples would."""
+        """Raise `SampleTooLargeError` if any of the samples is too large to be written."""
         self._runtime.core.check_size(self.number, samples)
 
     def send(self, samples: Sequence[bytes]) -> int:
-        """Write spilled samples to the window and return how many were consumed."""
+        """Move samples from the spill queue into the transmit window, and return how many were consumed.
+
+        The count includes samples that were dropped because they are too large.
+        """
         dropped = self._publisher.dropped
         written = self._runtime.core.unspill(self.number, samples, time.monotonic())
         self._counters.dropped += self._publisher.dropped - dropped
@@ -122,48 +149,61 @@ class PublisherHandle:
         return written
 
     def receipt(self) -> Receipt:
-        """Return a receipt for the samples written so far."""
+        """Return an object that tells when the subscribers have acknowledged all samples published so far."""
         return self._runtime.core.receipt(self.number)
 
     def flush(self, position: int | None = None) -> Receipt:
-        """Send the samples written so far without waiting for the latency budget, and return their receipt."""
+        """Send the samples written so far without waiting to fill their datagrams.
+
+        Return an object that tells when the subscribers have acknowledged them.
+        """
         self._runtime.core.flush(time.monotonic())
         self._runtime.advance()
         return self._runtime.core.receipt(self.number, position)
 
     def ended(self) -> None:
-        """Resume direct writes, because the spill queue is empty."""
+        """Let the publisher write to the transmit window directly again, because its spill queue is empty."""
         if self.exists:
             self._runtime.core.spill_ended(self.number)
 
     def forget(self) -> None:
-        """Remove the publisher."""
+        """Remove the publisher from the node, unless it has already been removed."""
         if self.exists:
             self._runtime.participant.forget_publisher(self.number, time.monotonic())
             self._runtime.advance()
 
 
 class _SentBatch(NamedTuple):
-    """Spool entries that were written to the window and await acknowledgement."""
+    """A batch of samples that was read from a spill queue in Redis and sent.
+
+    The subscribers have yet to acknowledge it.
+    """
 
     entries: list[tuple[bytes, bytes]]
-    """Pairs of entry ID and sample."""
+    """The samples of the batch, as pairs of Redis stream entry ID and payload."""
     receipt: Receipt
     repeatable: bool
-    """Whether they had only one subscriber, so that sending them again gives no other a duplicate."""
+    """Whether this batch may be sent again if it is lost.
+
+    That requires that it had only one subscriber, because other subscribers would receive duplicates.
+    """
 
 
 class PublisherSpillQueue:
-    """A publisher's spilled samples."""
+    """A queue, backed by Redis, for one publisher's samples that do not fit into its transmit window."""
 
     def __init__(
         self, handle: PublisherHandle, spool: Spool, limit: int, wake: Callable[[], None], owner: str = ""
     ) -> None:
-        """`limit` is the size of the write buffer in bytes; `wake` schedules a `transfer`; `owner` names the spool."""
+        """Create the queue.
+
+        `limit` is the write buffer's size in bytes, `wake` schedules a call of `transfer`, and `owner` is the name of
+        the queue in Redis.
+        """
         self.handle = handle
         self.owner = owner
         self.usable = True
-        """Whether the last transfer succeeded."""
+        """Whether Redis is usable for this queue, judging by the last attempt to transfer samples."""
         self.retiring = False
         """Whether the publisher is closed, so that the queue is removed once it is empty."""
         self.limit = limit
@@ -171,15 +211,22 @@ class PublisherSpillQueue:
         self._wake = wake
         self._loaded = False
         self._recovering = False
-        """Whether the spool may hold entries that have to be loaded, after a restart or a lost lease."""
+        """Whether the queue must be reloaded, because Redis may hold samples that are not known here.
+
+        That happens after a restart, or after the exclusive lease on the queue was lost.
+        """
         self._room = False
-        """Whether the window had space when last seen."""
+        """Whether the transmit window had space when it was last checked."""
         self._incoming: deque[bytes] = deque()
         self._incoming_bytes = 0
         self._taken = self._handled = 0
-        """Samples added so far, and how many of them are in Redis or sent."""
+        """Two running totals of samples.
+
+        `_taken` counts all samples ever added to this spill queue. `_handled` counts how many of them have been stored
+        in Redis or sent.
+        """
         self._stored = 0
-        """Unread samples in Redis, as of its last reply."""
+        """Number of samples in the Redis queue that have not been read back, as last reported by Redis."""
         self._read: deque[tuple[bytes, bytes]] = deque()
         self._sent: deque[_SentBatch] = deque()
         self._sent_ids: set[bytes] = set()
@@ -188,7 +235,10 @@ class PublisherSpillQueue:
 
     @property
     def busy(self) -> bool:
-        """Whether samples are queued, so that later ones must queue behind them."""
+        """Whether the queue may still hold unsent samples.
+
+        The publisher's new samples must then be queued too, to stay in order.
+        """
         return bool(self._incoming or self._stored or self._read or self._recovering)
 
     @property
@@ -198,32 +248,42 @@ class PublisherSpillQueue:
 
     @property
     def settled(self) -> bool:
-        """Whether everything is sent and acknowledged."""
+        """Whether all spilled samples have been sent, and none still awaits an acknowledgement."""
         return not (self.busy or self._sent)
 
     @property
     def pending(self) -> bool:
-        """Whether any sent entry is unacknowledged."""
+        """Whether any sample that was read from Redis and sent is still waiting for its acknowledgement."""
         return bool(self._sent)
 
     @property
     def has_room(self) -> bool:
-        """Whether the write buffer has space, and either Redis is usable or the buffer is empty."""
+        """Whether the queue's memory buffer can take more samples to be written to Redis.
+
+        It cannot if the buffer is full. While Redis is unusable, it can only if the buffer is empty.
+        """
         return self._incoming_bytes < self.limit and (self.usable or not self._incoming)
 
     @property
     def awaits_suspended_peer(self) -> bool:
-        """Whether only a suspended peer keeps it from reading on. Redis returns a segment when the last is settled."""
+        """Whether the queue cannot read more from Redis only because a suspended peer has not acknowledged.
+
+        A suspended peer is temporarily disconnected. Redis stores the queue in segments, and the next segment can be
+        read only after all samples of the previous segment have been acknowledged.
+        """
         if self._read or not (self.usable and self._stored and self._sent):
             return False
         return not self._sent[0].receipt.settled and not self._sent[-1].receipt.connected_obstacle()
 
     def obstacle(self) -> Obstacle | None:
-        """Return what to wait for until the queue is settled."""
+        """Return a condition on which to wait until all spilled samples are sent and acknowledged.
+
+        Return None if there is nothing to wait for.
+        """
         return None if self.settled else Obstacle(self._settling)
 
     def sending_obstacle(self) -> Obstacle | None:
-        """Return what to wait for until all queued samples are sent."""
+        """Return an object to wait on while the queue has unsent samples, or None if it has none."""
         return Obstacle(self._settling) if self.busy else None
 
     async def until_room(self) -> None:
@@ -238,12 +298,12 @@ class PublisherSpillQueue:
             await self._progress.wait()
 
     def resume(self) -> None:
-        """Start replaying a spool left by an earlier process."""
+        """Start sending the samples that this node left in the Redis queue before it restarted."""
         self._recovering = self._room = True
         self._wake()
 
     def retire(self) -> None:
-        """Mark the queue for removal once it is empty."""
+        """Record that the queue's publisher has closed. The queue is removed once all its samples have left it."""
         self.retiring = True
         self._wake()
 
@@ -255,7 +315,7 @@ class PublisherSpillQueue:
         self._wake()
 
     def _wake_on_acknowledgement(self) -> None:
-        """Schedule a transfer for when the oldest sent entries are acknowledged or lost."""
+        """Arrange for `transfer` to run once the oldest batch of sent samples is acknowledged or lost."""
         if not self.pending:
             return
         if obstacle := self._sent[0].receipt.obstacle():
@@ -264,7 +324,7 @@ class PublisherSpillQueue:
             self._wake()
 
     def capacity_available(self) -> None:
-        """Record that the window has space."""
+        """Record that the publisher's transmit window has space, and schedule sending the queued samples."""
         self._room = True
         self._wake()
 
@@ -292,7 +352,7 @@ class PublisherSpillQueue:
             self.handle.ended()
 
     async def purge(self) -> None:
-        """Delete the spool of a settled queue. Raises `SpillError`."""
+        """Delete the queue from Redis, once all its samples are acknowledged. Raises `SpillError`."""
         if self._loaded:
             # A damaged spool can look drained. Verification then voids the lease, and the purge is refused.
             await self._spool.verify()
@@ -300,7 +360,11 @@ class PublisherSpillQueue:
             self._loaded = False
 
     async def close(self) -> None:
-        """Flush to Redis, then release the spool for the next process, or delete it if settled. Raises `SpillError`."""
+        """Close the queue, after writing the samples that are still in memory to Redis.
+
+        If all samples have been sent and none awaits an acknowledgement, the queue is deleted from Redis. Otherwise it
+        stays there, and its lease is released so that a later process can continue it. Raises `SpillError`.
+        """
         if self._incoming and not self._loaded:
             await self._load()
         try:
@@ -317,11 +381,14 @@ class PublisherSpillQueue:
             self._loaded = False
 
     def lost(self) -> None:
-        """Schedule a reload, because Redis restarted or the lease was lost."""
+        """Mark the queue for reloading from Redis, because Redis restarted or the queue's lease was lost."""
         self._loaded, self._recovering = False, True
 
     def check_lease(self) -> None:
-        """Notice a lease that was lost while no command was running."""
+        """Check whether this process still holds the exclusive lease on the queue in Redis.
+
+        If it does not, mark the queue for reloading. This detects a lease that was lost while the queue was idle.
+        """
         if self._loaded and not self._spool.held:
             self.lost()
 
@@ -346,7 +413,7 @@ class PublisherSpillQueue:
         self._loaded, self._recovering = True, False
 
     def _fill_window(self) -> None:
-        """Send from the read buffer, and then from the write buffer if Redis holds nothing older."""
+        """Send queued samples while the transmit window has room, beginning with those read from Redis."""
         self._rewind()
         while self._read and self._can_send():
             batch = list(islice(self._read, BATCH))
@@ -359,8 +426,8 @@ class PublisherSpillQueue:
             self._pop(self._send(list(islice(self._incoming, BATCH))))
 
     def _rewind(self) -> None:
-        """Return the entries whose only subscriber has lost its session to the read buffer."""
-        again = [each for each in self._sent if each.repeatable and each.receipt.lost]
+        """Requeue the batches that were sent to a single subscriber and lost when its session ended."""
+        again = [batch for batch in self._sent if batch.repeatable and batch.receipt.lost]
         for batch in reversed(again):
             self._sent.remove(batch)
             self._read.extendleft(reversed(batch.entries))
@@ -382,7 +449,7 @@ class PublisherSpillQueue:
         self._progress.wake()
 
     async def _acknowledge(self) -> None:
-        """Delete the entries that peers have acknowledged, or whose loss has been reported."""
+        """Delete from Redis the sent samples that have been acknowledged or reported as lost."""
         done: list[bytes] = []
         self._rewind()
         while self._sent and self._sent[0].receipt.settled:
@@ -395,9 +462,10 @@ class PublisherSpillQueue:
             self._count()
 
     async def _fetch(self) -> bool:
-        """Read more entries and return whether there were any.
+        """Read more samples from Redis into the read buffer, and return whether Redis returned any.
 
-        The backlog is promoted once earlier entries are acked.
+        Redis stores the queue in segments. Reading moves on to the next segment only after all earlier samples have
+        been acknowledged.
         """
         entries = await self._spool.read(BATCH)
         if not entries and (await self._spool.promote(0)).done:

@@ -1,4 +1,4 @@
-"""The Publish stream: reads batches no faster than the window accepts them, and returns their outcomes."""
+"""The Publish stream: reads batches no faster than the transmit window accepts them, and returns their outcomes."""
 
 from __future__ import annotations
 
@@ -19,11 +19,15 @@ if TYPE_CHECKING:
 MAX_UNSENT_OUTCOMES = 4096
 """Number of unsent results at which the stream stops reading requests."""
 BATCHES_PER_TURN = 256
-"""Batches of one request after which other work gets a turn."""
+"""Number of batches of one request that the stream publishes before it yields to the event loop."""
 
 
 class PublishStream:
-    """One Publish call. It publishes batches in order and sends the outcomes that have accumulated."""
+    """The server side of one Publish call.
+
+    It publishes the client's batches of samples in order. Each response reports what happened to the batches that have
+    finished since the previous response.
+    """
 
     def __init__(self, publisher: Publisher) -> None:
         self._publisher = publisher
@@ -32,12 +36,16 @@ class PublishStream:
         self._room = asyncio.Event()
         self._ended = False
         self._lost = 0
-        """Losses that the client has been sent."""
+        """The total of lost samples that was last reported to the client."""
         self._working: asyncio.Task[None] | None = None
         self._wants_heartbeats = False
         self._is_publishing = False
         self._drained: pb.DrainPublisherResponse | None = None
-        """The confirmation for the next response, which counts from `_drained_position`."""
+        """A pending confirmation that tells the client whether its samples were delivered, or None.
+
+        It is sent with the next response. It covers the samples from number `_drained_position` onward, counted over
+        all samples of this publisher.
+        """
         self._drained_position = 0
 
     def end(self) -> None:
@@ -47,15 +55,19 @@ class PublishStream:
             self._working.cancel()
 
     def heartbeat(self) -> pb.PublishResponse | None:
-        """Return a response without news, if the client has asked for heartbeats and a batch is waiting."""
+        """Return a keepalive response without batch results, or None if none is needed.
+
+        One is needed only while a batch is still being published, and only if the client has asked for heartbeats.
+        """
         return pb.PublishResponse(lost=self._lost) if self._wants_heartbeats and self._is_publishing else None
 
     async def run(
         self, opening: pb.PublishRequest, requests: AsyncIterator[pb.PublishRequest]
     ) -> AsyncGenerator[pb.PublishResponse, None]:
-        """Yield the responses to `opening` and the remaining requests.
+        """Publish the batches of a Publish call, and yield responses with their outcomes.
 
-        Raises `NotFoundError` if the publisher was removed, and `UnavailableError` after `end`.
+        `opening` is the call's first request, and `requests` yields the later ones. Raises `NotFoundError` if the
+        publisher was removed, and `UnavailableError` if `end` was called to shut the service down.
         """
         if self._ended:
             raise stopping()
@@ -109,9 +121,9 @@ class PublishStream:
             if len(self._outcomes) >= MAX_UNSENT_OUTCOMES:
                 await self._until_unsent_below(MAX_UNSENT_OUTCOMES)
             if number % BATCHES_PER_TURN == 0:
+                await self._confirm(position)  # The outcomes so far are sent during the turn.
                 await asyncio.sleep(0)
-        if position is not None:
-            await self._confirm(self._drained_position if self._drained else position)
+        await self._confirm(position)
 
     async def _until_unsent_below(self, limit: int) -> None:
         while len(self._outcomes) >= limit:
@@ -128,10 +140,19 @@ class PublishStream:
         self._is_publishing = True
         outcome = await self._publisher.publish(Attempt(samples) if batch.stop_at_unmatched else samples)
         self._is_publishing = False
+        if has_audience and batch.audience.durable:
+            self._publisher.handle.require_storage(outcome.position, outcome.accepted)
         return outcome
 
-    async def _confirm(self, position: int) -> None:
-        """Spare the client a call of DrainPublisher, if that needs no wait, which would hold up the next batches."""
+    async def _confirm(self, position: int | None) -> None:
+        """Add to the next response a confirmation that the samples from the index `position` were delivered.
+
+        Nothing is added if their outcome is not known yet, because waiting for it would delay the next batches.
+        """
+        if position is None:
+            return
+        if self._drained:  # Extend the confirmation that has not been sent yet.
+            position = self._drained_position
         if taken := await self._publisher.taken_now(position):
             handle = self._publisher.handle
             self._drained_position = position

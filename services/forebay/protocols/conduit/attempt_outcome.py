@@ -1,4 +1,8 @@
-"""Decides how `deliver` goes on once every connected peer has answered an attempt."""
+"""Decides how many samples of a published batch count as delivered to subscribers.
+
+A publisher's `deliver` call publishes samples repeatedly until they are confirmed, and each try is an attempt. This
+module runs on the publishing node and evaluates one attempt. `deliver_call.py` then decides what to publish again.
+"""
 
 from __future__ import annotations
 
@@ -19,14 +23,20 @@ if TYPE_CHECKING:
 
 
 class AttemptOutcome(NamedTuple):
-    """The state of a publisher's samples from one position onwards."""
+    """The delivery outcome of a publisher's samples, from a given sample index onward."""
 
     taken: int = 0
-    """The number of leading samples that are delivered. The others must be repeated."""
+    """Number of samples at the start of the attempt that were delivered.
+
+    The samples after them must be published again.
+    """
     suspended_peer: bytes = b""
-    """The ID of a suspended peer that has not acknowledged them."""
+    """The ID of a suspended peer that has not acknowledged the samples, if any."""
     waiting: bool = False
-    """Whether the outcome depends on that peer, and so is not known yet."""
+    """Whether the publisher must keep waiting, because the outcome depends on an unreachable peer.
+
+    That peer's session is suspended and may still resume.
+    """
 
 
 def judge_attempt(
@@ -38,7 +48,11 @@ def judge_attempt(
     has_new_subscriber: bool,
     skip_suspended: bool,
 ) -> AttemptOutcome:
-    """Return the outcome of the samples from `position`, given the conduits that lead to suspended peers."""
+    """Decide how many consecutive samples of a publisher count as delivered to subscribers.
+
+    Counting starts at `position`, an index among all samples that the publisher has written. `suspended` lists the
+    outgoing channels to peers that are unreachable but whose sessions may still resume.
+    """
     # Without the option, the caller repeats the samples after any loss.
     is_doubtful = skip_suspended and publisher.doubtful_until > position
     taken = 0 if is_doubtful else publisher.taken_from(position)
@@ -47,20 +61,24 @@ def judge_attempt(
         return AttemptOutcome(taken)
     peer, _, _ = owed[0]
     # A copy that overfilled the window of an awaited peer would end its session.
-    if has_new_subscriber and (skip_suspended or all(each.window.can_double(HEADER_BYTES) for each in suspended)):
+    if has_new_subscriber and (skip_suspended or all(conduit.window.can_double(HEADER_BYTES) for conduit in suspended)):
         return AttemptOutcome(0, peer.peer_id)
     if not skip_suspended:
         return AttemptOutcome(0, peer.peer_id, waiting=True)
-    if gateway := next((each for each, _, _ in owed if each in targets.gateways), None):
+    if gateway := next((debtor for debtor, _, _ in owed if debtor in targets.gateways), None):
         return AttemptOutcome(0, gateway.peer_id, waiting=True)
-    untaken = min(_untaken(owed), default=position + taken + 1)
+    untaken = min(_untaken(publisher, owed), default=position + taken + 1)
     return AttemptOutcome(min(taken, untaken - position), peer.peer_id, waiting=untaken == position)
 
 
 def _owed(
     publisher: Publisher, position: int, conduits: Sequence[TransmitConduit]
 ) -> Iterator[tuple[Peer, Origin, Range]]:
-    """Yield the samples from `position` that suspended peers have not acknowledged."""
+    """Yield the ranges of a publisher's samples that temporarily unreachable peers have not acknowledged.
+
+    Each range comes with the peer and the source of the samples. Ranges are indexes among all samples of the publisher,
+    and samples before the index `position` are left out.
+    """
     for conduit in conduits:
         for index, peer in conduit.suspended_members.items():
             # A peer that waits to join the conduit gets none of them.
@@ -70,12 +88,17 @@ def _owed(
                     yield peer, origin, (max(first, position), stop)
 
 
-def _untaken(owed: Sequence[tuple[Peer, Origin, Range]]) -> Iterator[int]:
-    """Yield the first position of each range that only suspended peers can still take."""
+def _untaken(publisher: Publisher, owed: Sequence[tuple[Peer, Origin, Range]]) -> Iterator[int]:
+    """Yield the first index of each range of samples that only an unreachable peer could still receive.
+
+    These are samples that all other receiving nodes have discarded. A sample that must be stored is also included once
+    all other nodes with a durable subscription have discarded it.
+    """
     silent: defaultdict[Origin, set[int]] = defaultdict(set)
     for peer, origin, _ in owed:
         silent[origin].add(peer.index)
     for origin, (first, stop) in {(origin, positions) for _, origin, positions in owed}:
-        untaken = origin.tally.first_untaken(first, stop, silent[origin]) if origin.tally else None
-        if untaken is not None:
-            yield untaken
+        if tally := origin.tally:
+            untaken = tally.untaken(first, stop, silent[origin])
+            unstored = publisher.durable.overlap(tally.unstored(first, stop, silent[origin]))
+            yield from (start for start, _ in untaken + unstored)

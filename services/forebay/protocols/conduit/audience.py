@@ -1,4 +1,7 @@
-"""Who would get a publisher's samples, and whether that is enough to deliver them."""
+"""Describes which subscribers would currently receive a publisher's samples.
+
+The client's `deliver` call uses this to decide whether to send now or to wait for a subscriber.
+"""
 
 from typing import NamedTuple
 
@@ -11,29 +14,41 @@ NO_PEER = (
 SKIPPED_PEER = "a subscribing peer has not confirmed the resource, because it is unreachable or has refused it"
 UNRELIABLE = "the publisher is unreliable, so nothing acknowledges its samples: declare it with reliable=True"
 NO_AUDIENCE = "NO_AUDIENCE"
-"""The reason for refusing a batch that has to wait for its subscribers."""
+"""The reason code with which the service refuses a batch because required subscribers are missing."""
 POLL_INTERVAL = 0.2
 """Seconds between two checks of a publisher that waits for subscribers."""
 
 
 class Audience(NamedTuple):
-    """The subscribers of a publisher at one moment."""
+    """A snapshot of who would receive a publisher's samples, and of which subscribers would miss them."""
 
     matched: bool = False
-    """Whether there is any."""
+    """Whether the publisher has any subscriber."""
     durable: bool = False
-    """Whether one is a durable subscription."""
+    """Whether one of the subscribers is a durable subscription."""
     absent_peer: bytes = b""
-    """The ID of a peer whose durable subscription is expected but would miss the samples."""
+    """The ID of a peer whose matching durable subscription is unreachable, or empty if there is none.
+
+    That subscription would miss any samples sent now.
+    """
     skipped: bool = False
-    """Whether a subscriber would miss the samples although its session exists."""
+    """Whether some connected peer subscribes to the samples but would not be sent them.
+
+    For example, it may have refused the numeric ID of their URI.
+    """
     isolated: bool = False
     """Whether the node has configured peers or a multicast group, but is connected to no peer."""
     suspended_peer: bytes = b""
-    """The ID of one of the skipped peers, if `skip_suspended` can do without all of them."""
+    """The ID of a subscribing peer that would miss the samples because its session is suspended.
+
+    It is set only if every peer that would miss the samples may be ignored by a publisher that uses `skip_suspended`.
+    """
 
     def obstacle(self, *, durable: bool, skip_suspended: bool = False) -> str:
-        """Return why samples should wait, or "". For the options, see `deliver`."""
+        """Return why the publisher should wait for subscribers before it sends, or "" if it need not.
+
+        `durable` requires a durable subscription, and `skip_suspended` ignores suspended peers.
+        """
         if self.absent_peer:
             return describe_absence(self.absent_peer)
         if self.suspended_peer and not skip_suspended:
@@ -45,13 +60,6 @@ class Audience(NamedTuple):
         if not self.matched:
             return NO_PEER.format("subscriber") if self.isolated else NO_SUBSCRIBER
         return ""
-
-
-def next_attempt_size(size: int, accepted: int, taken: int) -> int:
-    """Return how many samples `deliver` sends next. A small queue would otherwise get the whole rest each time."""
-    if not taken:
-        return size
-    return taken if taken < accepted else 2 * taken
 
 
 def describe_suspension(peer_id: bytes, *, skip_suspended: bool = False) -> str:

@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.subscribers import Guard
 
 POLL_INTERVAL = 0.002
-"""Seconds between checks whether held writes can proceed."""
+"""Seconds between checks of the publishers that have queued writes because they could not send yet."""
 SKIPPED = "the peer was unreachable before it had confirmed the resource or its history"
 REFUSED = "the peer has refused the definition of the resource"
 
@@ -58,7 +58,7 @@ class PublisherManager:
         wake: Callable[[], None],
         own_id: bytes,
     ) -> None:
-        """`collect` takes a conduit's outgoing datagrams; `wake` schedules housekeeping."""
+        """Create the manager. `collect` gathers a conduit's outgoing datagrams, and `wake` schedules housekeeping."""
         self.loopback = Loopback(own_id, self.admits, wake)
         self._transmission = transmission
         self._declarations = declarations
@@ -70,21 +70,30 @@ class PublisherManager:
         self._spilling = CongestedPublishers(self._full_writer, self._has_local_room)
         self._holding: set[int] = set()
         self._attempts: dict[Write, Publisher] = {}
-        """The writes of `deliver` that wait for window space."""
+        """The writes of `deliver` calls that wait for space in a transmit window, each mapped to its publisher."""
         self._discards: deque[tuple[Publisher, str, int]] = deque()
-        """The publisher, URI and number of the discarded samples that are not reported yet."""
+        """The reports of discarded samples that have not been passed to the listener yet.
+
+        Each is a tuple of the publisher, the URI and the count of samples.
+        """
 
     @property
     def holding(self) -> bool:
-        """Whether any write is waiting for its route."""
+        """Whether any write is queued because its publisher cannot send yet, such as for lack of a resource ID."""
         return bool(self._holding)
 
     def held_writes(self) -> list[Write]:
-        """See `Node.held_writes`."""
-        return [each.write for number in self._holding for each in self._routes[self.publisher(number)].held]
+        """Return the writes that are queued because their publisher cannot send yet.
+
+        For example, the publisher may be waiting for its resource ID. These writes are not in any transmit window.
+        """
+        return [held.write for number in self._holding for held in self._routes[self.publisher(number)].held]
 
     def publish(self, settings: PublisherSettings, now: float, *, named: bool) -> int:
-        """See `Node.publish`."""
+        """Declare a publisher and return its number.
+
+        `named` says whether the peers have already agreed on its resource ID. Until they have, its writes wait.
+        """
         self._transmission.writer(settings.conduit)
         publisher = self._publishers.add(lambda number: Publisher(number, settings))
         publisher.named = named
@@ -94,7 +103,7 @@ class PublisherManager:
         return publisher.number
 
     def name(self, number: int, rid: int, now: float) -> None:
-        """See `Node.name`."""
+        """Set a publisher's resource ID once the peers have agreed on it. See `Node.name`."""
         publisher = self.publisher(number)
         publisher.name(rid)
         publisher.named = True
@@ -102,7 +111,7 @@ class PublisherManager:
         self.housekeep(now)
 
     def unpublish(self, number: int, now: float) -> None:
-        """See `Node.unpublish`."""
+        """Remove a publisher. Drop its queued writes that have not been passed to an outgoing channel yet."""
         publisher = self.publisher(number)
         if publisher.named:
             self._declarations.unpublish(publisher.settings, now)
@@ -115,7 +124,7 @@ class PublisherManager:
             held.popleft().write.drop()
 
     def publisher(self, number: int) -> Publisher:
-        """See `Node.publisher`."""
+        """Return a publisher. See `Node.publisher`."""
         publisher = self._publishers.get(number)
         if publisher is None:
             raise UnknownPublisherError(
@@ -124,12 +133,18 @@ class PublisherManager:
         return publisher
 
     def receipt(self, number: int, position: int | None) -> Receipt:
-        """See `Node.receipt`."""
+        """Return an object that tells when all samples that a publisher has written so far are acknowledged.
+
+        `Node.receipt` explains `position`.
+        """
         publisher = self.publisher(number)
         return Receipt(publisher, self._routes[publisher], position)
 
     def outcome(self, number: int, position: int, *, skip_suspended: bool) -> AttemptOutcome:
-        """See `Node.outcome`."""
+        """Return how many of a publisher's samples, starting at the index `position`, count as delivered.
+
+        Call this after all connected peers have acknowledged those samples.
+        """
         publisher = self.publisher(number)
         return judge_attempt(
             publisher,
@@ -141,39 +156,45 @@ class PublisherManager:
         )
 
     def write(self, number: int, samples: Sequence[bytes], now: float) -> Write:
-        """See `Node.write`."""
+        """Publish samples through the publisher with this number. They are queued if it cannot send yet."""
         publisher = self.publisher(number)
         if self._routes[publisher].held or not self._can_write(publisher, now):
             return self._hold(publisher, samples, now)
         return self._write(publisher, samples, now)
 
     def write_capacity(self, number: int, now: float) -> WriteCapacity:
-        """See `Node.write_capacity`."""
+        """Return how much a publisher can write without waiting, if nothing else happens to the node before that."""
         publisher = self._publishers.get(number)
         if publisher is None or publisher.spilling or self._routes[publisher].held:
             return WriteCapacity()
         fan_out = self._fan_out(publisher) if self._can_write(publisher, now) else None
         # Without a latency budget, each write is sent at once.
-        if not fan_out or any(each.blocked or each.conduit.settings.latency_budget <= 0 for each in fan_out.writers):
+        if not fan_out or any(
+            writer.blocked or writer.conduit.settings.latency_budget <= 0 for writer in fan_out.writers
+        ):
             return WriteCapacity()
         if not self.loopback.has_room(publisher):
             return WriteCapacity()
-        conduits = [each.conduit for each in fan_out.writers]
-        eager_bytes = min(each.eager_bytes(now) for each in conduits) if publisher.settings.always_waits else 0
+        conduits = [writer.conduit for writer in fan_out.writers]
+        eager_bytes = min(conduit.eager_bytes(now) for conduit in conduits) if publisher.settings.always_waits else 0
         return WriteCapacity(
-            min(each.window.free_samples for each in conduits),
-            min(each.window.free_bytes for each in conduits) + eager_bytes,
-            min(each.fragmenter.limit for each in conduits) - HEADER_BYTES,
+            min(conduit.window.free_samples for conduit in conduits),
+            min(conduit.window.free_bytes for conduit in conduits) + eager_bytes,
+            min(conduit.fragmenter.limit for conduit in conduits) - HEADER_BYTES,
         )
 
     def lag(self, number: int) -> Obstacle | None:
-        """See `Node.lag`."""
+        """Return an object to wait on if a publisher is too far ahead of a nearby peer, or else None.
+
+        A peer is nearby if its round-trip time is short. This applies only to publishers that block when the transmit
+        window is full.
+        """
         publisher = self._publishers.get(number)
         fan_out = self._routes[publisher].fan_out if publisher and publisher.settings.always_waits else None
-        return next(filter(None, (each.conduit.lag() for each in fan_out.writers)), None) if fan_out else None
+        return next(filter(None, (writer.conduit.lag() for writer in fan_out.writers)), None) if fan_out else None
 
     def write_uri(self, uri: str, samples: Sequence[bytes], now: float, conduit: int, *, reliable: bool) -> Write:
-        """See `Node.write_uri`."""
+        """Publish samples under a URI on the channel `conduit`, without a declared publisher."""
         default = self._transmission.writer(conduit)
         messages = [WriteData(conduit, reliable, False, 0, uri, sample) for sample in samples]
         targets = self._declarations.routing.targets_for_uri(uri)
@@ -198,7 +219,10 @@ class PublisherManager:
         return write
 
     def unspill(self, number: int, samples: Sequence[bytes], now: float) -> int:
-        """See `Node.unspill`."""
+        """Send samples that were read back from a publisher's overflow (spill) queue.
+
+        Return how many of them, from the first, were taken. The caller must keep the remaining ones in the queue.
+        """
         publisher = self.publisher(number)
         written, route, dropped = 0, self._routes[publisher], publisher.dropped
         if self._can_write(publisher, now) and self.loopback.has_room(publisher):
@@ -217,21 +241,25 @@ class PublisherManager:
         return written
 
     def check_size(self, publisher: Publisher, samples: Sequence[bytes]) -> None:
-        """See `Node.check_size`."""
+        """Raise `SampleTooLargeError` if any of the samples is too large to be written."""
         # Without subscribers, the node's own limits apply, so that the writer finds out early.
         default = self._transmission.find(publisher.settings.conduit)
         for writer in self._writers(publisher) or ([default] if default else []):
             writer.check(publisher.encoder, samples)
 
     def spill_ended(self, number: int) -> None:
-        """See `Node.spill_ended`."""
+        """Resume direct writes for a publisher whose spill queue is empty."""
         publisher = self.publisher(number)
         publisher.spilling = False
         publisher.aside = 0
         self._spilling.discard(number)
 
     def admits(self, guard: Guard) -> bool:
-        """See `Node.admits`."""
+        """Return whether several planned writes would all fit into the transmit windows now.
+
+        `guard` lists the writes as pairs of publisher number and payload size. This is checked before calling a
+        subscriber's handler that will itself publish.
+        """
         needed: defaultdict[ConduitWriter, list[int]] = defaultdict(list)
         for number, nbytes in guard:
             publisher = self._publishers.get(number)
@@ -244,7 +272,7 @@ class PublisherManager:
         return all(writer.has_room(len(sizes), sum(sizes)) for writer, sizes in needed.items())
 
     def housekeep(self, now: float) -> None:
-        """Deliver to local subscribers, and release the held writes whose route is ready."""
+        """Deliver to local subscribers, and continue the writes whose publisher has become ready to send."""
         self._spilling.local_samples_delivered()
         self.loopback.housekeep(now)
         for number in list(self._holding):
@@ -263,11 +291,14 @@ class PublisherManager:
                 self._note_delayed_subscribers(publisher)
 
     def due(self, now: float) -> float:
-        """Return the time at which `housekeep` next has work."""
+        """Return when to next deliver samples to local subscribers, or retry the publishers' queued writes."""
         return min(self.loopback.due(), now + POLL_INTERVAL if self._holding else inf)
 
     def notify_capacity(self) -> bool:
-        """See `Node.notify_capacity`."""
+        """Call the listener for each publisher that has spilled samples and can now send again.
+
+        Return whether there was any such publisher.
+        """
         ready = self._spilling.take_ready((self._declarations.routing.generation, self._transmission.generation))
         for number in ready:
             self._listener.capacity_available(number)
@@ -280,24 +311,32 @@ class PublisherManager:
             self._listener.samples_discarded(Discard(None if publisher.removed else publisher.number, uri, count))
 
     def _has_new_subscriber(self, publisher: Publisher, position: int) -> bool:
-        """Return whether a subscriber has appeared since the sample at a position was written."""
+        """Return whether a publisher has gained a subscriber since its sample with the index `position`."""
         route = self._routes[publisher]
         route.note_subscribers(self._declarations.own.targets(publisher.settings.rid).pushed, publisher.position)
         return route.joined_at > position
 
     def _note_delayed_subscribers(self, publisher: Publisher) -> None:
-        """Record that the suspended peers with a full window hold up all current subscribers of a publisher."""
+        """Record that a publisher's other subscribers are delayed by its full channels to suspended peers.
+
+        The transmit manager uses this to find the unreachable peers that block other subscribers.
+        """
         writers = self._writers(publisher)
         for writer in writers:
             if writer.conduit.suspended and writer.blocked:
-                writer.companions.update(writers)
+                writer.companions[publisher] = writers
                 writer.delays_local |= bool(self._declarations.own.targets(publisher.settings.rid).own)
 
     def _origin(self, publisher: Publisher, targets: SampleTargets, peers: int) -> Origin:
-        """Return the origin of samples that go to this many peers, and to the local subscribers."""
-        if targets.buffered:  # A buffer takes every sample.
-            return Origin(publisher, targets.uri, targets.peers)
-        tally = DiscardTally(peers + bool(targets.own), partial(self._record_discard, publisher, targets.uri))
+        """Create the `Origin` of a publisher's samples, which collects the reports of who has discarded them.
+
+        `peers` is the number of remote nodes that are sent the samples. The local subscribers together count as one
+        more destination, and so do the buffers of pull subscriptions.
+        """
+        # A pull buffer is a further destination, which never discards a sample.
+        destinations = peers + bool(targets.own) + bool(targets.buffered)
+        on_unmatched = partial(self._record_discard, publisher, targets.uri)
+        tally = DiscardTally(destinations, on_unmatched, targets.durable, publisher.unstored.add)
         return Origin(publisher, targets.uri, targets.peers, tally)
 
     def _record_discard(self, publisher: Publisher, uri: str, first: int, stop: int) -> None:
@@ -307,13 +346,16 @@ class PublisherManager:
         self._wake()
 
     def _full_writer(self, number: int) -> ConduitWriter | None:
-        return next((each for each in self._writers(self.publisher(number)) if not each.has_room(1, 1)), None)
+        return next((writer for writer in self._writers(self.publisher(number)) if not writer.has_room(1, 1)), None)
 
     def _has_local_room(self, number: int) -> bool:
         return self.loopback.has_room(self.publisher(number))
 
     def _can_write(self, publisher: Publisher, now: float) -> bool:
-        """Return whether a publisher's route is ready, switching conduits if needed."""
+        """Return whether a publisher can send now, or whether its writes must be queued.
+
+        If its subscribers have changed, this also tries to move the publisher to the channels that reach them.
+        """
         blocks = publisher.settings.reliable and publisher.settings.congestion is Congestion.BLOCK
         if not publisher.named or (blocks and not self.loopback.has_room(publisher)):
             return False
@@ -327,6 +369,7 @@ class PublisherManager:
             targets.aliases,
             not targets.own,
             not targets.buffered,
+            targets.durable,
             self._transmission.generation,
         )
         if conduit is None or key == route.key:
@@ -346,14 +389,17 @@ class PublisherManager:
         return False
 
     def _writers(self, publisher: Publisher) -> list[ConduitWriter]:
-        """Return the writers that lead to a publisher's subscribers."""
+        """Return the writers of the outgoing channels that are needed to reach a publisher's subscribers."""
         settings = publisher.settings
         conduit = self._declarations.route(settings)
         peers = self._declarations.own.targets(settings.rid).peers
         return [] if conduit is None else self._transmission.reaching(conduit, peers)
 
     def _fan_out(self, publisher: Publisher) -> FanOut | None:
-        """Return the writers that `_can_write` has chosen, or None if no peer subscribes."""
+        """Return the object that writes a publisher's samples to its outgoing channels.
+
+        Return None if no other node subscribes to them.
+        """
         fan_out = self._routes[publisher].fan_out
         subscribed = fan_out and fan_out.writers and self._declarations.route(publisher.settings) is not None
         return fan_out if subscribed else None
@@ -402,7 +448,11 @@ class PublisherManager:
             self._collect(writer, now)
 
     def _accepted(self, publisher: Publisher, samples: Sequence[bytes], fan_out: FanOut | None) -> None:
-        """Pass accepted samples to the history and to local subscribers, and report those that skip a peer."""
+        """Do the local work for samples that a publisher has just written.
+
+        Keep them for late subscribers if required, and queue them for the subscribers on this node. If a subscribing
+        peer will not be sent them, record them as lost for that peer.
+        """
         settings, rid = publisher.settings, publisher.settings.rid
         self._declarations.histories.keep(rid, samples, requested=bool(settings.history and settings.reliable))
         targets = self._declarations.own.targets(rid)
@@ -411,6 +461,8 @@ class PublisherManager:
         self._routes[publisher].note_subscribers(targets.pushed, position)
         if samples and not (fan_out or targets.matched):
             publisher.unmatched.add(position, publisher.position)
+        if samples and not targets.durable:
+            publisher.unstored.add(position, publisher.position)
         for peer in targets.skipped:
             if samples and settings.reliable and (settings.conduit >= 0 or settings.conduit == -peer.index - 1):
                 remote = self._declarations.remotes.get(peer.index)

@@ -18,14 +18,17 @@ log = LibraryLogger(__name__)
 
 
 class UnmatchedWarning:
-    """Logs at most one line per interval."""
+    """Logs a warning about samples that had no subscriber, at most once per `WARNING_INTERVAL`."""
 
     def __init__(self) -> None:
         self._reported = 0
         self._next_at = -inf
 
     def check(self, total: int) -> None:
-        """Warn if the total of unmatched samples has risen since the last warning."""
+        """Log a warning if `total`, the count of samples without a subscriber, has risen since the last warning.
+
+        Nothing is logged within `WARNING_INTERVAL` seconds of that warning.
+        """
         now = time.monotonic()
         if total > self._reported and now >= self._next_at:
             log.warning("samples had no subscriber and were discarded", samples=total - self._reported, remedy=REMEDY)
@@ -33,17 +36,18 @@ class UnmatchedWarning:
             self._next_at = now + WARNING_INTERVAL
 
 
-class DiscardWarning:
-    """Logs at most one line per interval."""
+class ThrottledWarning:
+    """Logs a rate-limited warning with the total number of samples that had one particular problem."""
 
-    def __init__(self) -> None:
+    def __init__(self, event: str) -> None:
+        self._event = event
         self._total = 0
         self._next_at = -inf
 
-    def record(self, uri: str, samples: int) -> None:
-        """Warn of samples that were accepted for a subscriber which did not take them."""
+    def record(self, samples: int, **fields: str) -> None:
+        """Count samples, and log them with the total if the interval has passed."""
         self._total += samples
         now = time.monotonic()
         if now >= self._next_at:
-            log.warning(DISCARDED, uri=uri, samples=samples, total=self._total, remedy=DISCARD_REMEDY)
+            log.warning(self._event, samples=samples, total=self._total, **fields)
             self._next_at = now + WARNING_INTERVAL

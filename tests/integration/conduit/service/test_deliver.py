@@ -10,10 +10,13 @@ import pytest
 from forebay.api.v1alpha1.shovel import ConduitDestination
 from forebay.client.conduitservice import SamplesLostError
 from forebay.protocols.conduit.audience import NO_DURABLE, NO_PEER, NO_SUBSCRIBER, describe_absence
+from forebay.protocols.conduit.deliver_call import NOT_STORED
+from forebay.runtime.errors import ResourceExhaustedError
 from forebay.shovel.conduit import open_uri
 from forebay.shovel.endpoints import Outcome
 from integration.conduit.service.waiting import numbered, wait_for_recovery
 from support.common.eventually import eventually
+from support.conduit.devices import key_of, with_devices
 
 URI = "/plant/press/force"
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("long_redis_timeouts")]
@@ -270,3 +273,28 @@ async def test_unreliable_publisher_cannot_deliver(device):
     publisher = await result(device.node.publisher("/other", reliable=False))
     with pytest.raises(ValueError, match="reliable=True"):
         await publisher.deliver([b"sample"])
+
+
+async def test_sample_outside_the_rights_of_a_device_is_not_confirmed_as_stored(make_node, valkey, outside, caplog):
+    plant = with_devices(make_node("plant", valkey.url), "oven")
+    await plant.start()
+    async with plant.client() as client:
+        await client.create_subscription("archive", "/plant/**")
+        oven = await outside(plant.locator, peer_id=b"oven", keys={1: key_of("oven").encode()})
+        display = oven.subscribe(URI)
+        delivering = asyncio.create_task(oven.publisher(URI).deliver([b"17"], durable=True))
+        await eventually(lambda: delivering.done() or NOT_STORED in caplog.text)
+        assert (delivering.done(), display.unread > 0) == (False, True)
+        assert (await client.subscription("archive")).samples == 0
+        delivering.cancel()
+
+
+async def test_batch_above_the_size_limit_of_grpc_disturbs_no_other_call(make_node, attach):
+    press = make_node()
+    await press.start()
+    attachment = await attach(press)
+    subscription = await attachment.subscribe(URI)
+    publisher = await attachment.publisher(URI)
+    calls = publisher.deliver([b"first"]), publisher.publish([bytes(66 << 20)]), publisher.deliver([b"last"])
+    first, oversized, last = await asyncio.gather(*calls, return_exceptions=True)
+    assert (first, type(oversized), last, subscription.interruptions) == (1, ResourceExhaustedError, 1, 0)

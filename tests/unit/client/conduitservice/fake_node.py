@@ -5,8 +5,8 @@ from collections import deque
 
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.grpc.cancellation import failed
+from support.client.scripted_conduit import SHUTDOWN_ERROR, ScriptedCall, ScriptedService
 from support.common.eventually import eventually
-from unit.client.conduitservice.test_attachment_stream import SHUTDOWN_ERROR, ScriptedCall, ScriptedService
 
 
 class FakeStream(ScriptedCall):

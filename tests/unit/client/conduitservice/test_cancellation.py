@@ -6,20 +6,10 @@ import anyio
 import pytest
 
 from forebay.client.conduitservice import Attachment
+from forebay.runtime.errors import UnavailableError
 from forebay.runtime.grpc.cancellation import failed
+from support.client.scripted_conduit import stall
 from support.common.fake_clock import settle
-
-
-def stall(owner, method):
-    """Delay a method of the fake until the returned event is set."""
-    may_answer, answer = asyncio.Event(), getattr(owner, method)
-
-    async def stalled(*arguments, **options):
-        await may_answer.wait()
-        return await answer(*arguments, **options)
-
-    setattr(owner, method, stalled)
-    return may_answer
 
 
 async def cancel(work):
@@ -41,6 +31,19 @@ async def test_cancelled_declaration_is_withdrawn_before_the_next_one(node, atta
     assert len(node.undeclared) == 1
 
 
+@pytest.mark.parametrize("kind", ["publisher", "subscribe"])
+async def test_declaration_fails_if_its_attachment_gives_up_before_the_response_arrives(node, kind):
+    may_answer = stall(node, "DeclarePublisher" if kind == "publisher" else "DeclareSubscriber")
+    async with Attachment(node, "test", retry_timeout=0) as attachment:
+        declaring = asyncio.create_task(getattr(attachment, kind)("/a"))
+        await settle()
+        node.attaches[0].send(failed("the connection was reset"))
+        with pytest.raises(UnavailableError):
+            await attachment.ended
+        may_answer.set()
+        assert (await declaring).over
+
+
 async def test_block_in_a_cancelled_scope_ends_before_the_node_answers(node):
     may_answer = stall(node, "Undeclare")
     with anyio.CancelScope() as scope:
@@ -57,11 +60,11 @@ async def test_block_in_a_cancelled_scope_ends_before_the_node_answers(node):
 async def test_cancelled_write_completes_before_the_next_batch(node, attachment):
     publisher = await attachment.publisher("/a")
     await publisher.publish([b"first"])
-    may_write = stall(publisher._requests, "write")
+    may_write = stall(publisher._writer._requests, "write")
     await cancel(publisher.publish([b"cancelled"]))
     following = asyncio.create_task(publisher.publish([b"a", b"b"]))
     await settle()
-    assert publisher._heartbeat() is None
+    assert publisher._writer._heartbeat() is None
     may_write.set()
     assert (await following).accepted == 2
     assert node.batches == [b"first", b"cancelled", b"ab"]

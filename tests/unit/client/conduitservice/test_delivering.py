@@ -7,6 +7,7 @@ from grpc import StatusCode
 
 from forebay.client.conduitservice import SamplesLostError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.protocols.conduit.deliver_call import NOT_STORED, DeliverCall
 from forebay.runtime.grpc.cancellation import failed
 from support.common.eventually import eventually
 from support.common.fake_clock import settle
@@ -77,7 +78,8 @@ async def test_failed_attempt_is_followed_by_a_pause(node, publisher, monkeypatc
 @pytest.mark.parametrize("accepted", [0, 1])
 async def test_sample_that_is_too_large_ends_the_delivery_after_the_earlier_ones(node, publisher, accepted):
     node.results += [{"accepted": accepted, "refused": 2, "reason": "SAMPLE_TOO_LARGE", "problem": "too large"}] * 2
-    assert (await publisher.attempt(SAMPLES))[1] == accepted
+    _, verdict = await publisher.attempt(DeliverCall(SAMPLES, durable=False, skip_suspended=False))
+    assert verdict.delivered == accepted
     with pytest.raises(ValueError, match="too large"):
         await publisher.deliver(SAMPLES)
     assert len(node.drains) == 2 * accepted
@@ -104,11 +106,28 @@ async def test_samples_that_a_skipped_peer_owes_are_lost_with_the_attachment(nod
         await publisher.drained()
 
 
+async def test_each_resend_counts_as_an_attempt(node, attachment, publisher):
+    node.results += [None] * 4
+    delivering = asyncio.create_task(publisher.deliver(SAMPLES))
+    for sent in range(1, 5):
+        await eventually(lambda sent=sent: len(node.batches) == sent, every=0)
+        await node.restart(attachment)
+    assert await delivering == len(node.batches) == 6
+    assert all(request.stop_at_unmatched for stream in node.streams for request in stream.written if request.samples)
+
+
+async def test_durable_delivery_logs_once_why_it_is_repeated(node, publisher, caplog):
+    node.status = pb.GetPublisherResponse(matched=True, durable=True)
+    node.drain_results += [{"taken": 0}] * 2
+    assert await publisher.deliver(SAMPLES, durable=True) == 3
+    assert caplog.text.count(NOT_STORED) == 1
+
+
 async def test_attempt_does_not_overtake_merged_calls(node, attachment):
     publisher = await attachment.publisher("/a", merge=True)
     await settle()
     await publisher.send([b"first"])
-    await publisher.attempt([b"second"])
+    await publisher.deliver([b"second"])
     assert node.batches == [b"first", b"second"]
 
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import random
+from unittest.mock import AsyncMock
 
 import pytest
 
@@ -9,8 +10,8 @@ from forebay.client.conduitservice import Attachment, PublishResult
 from forebay.client.conduitservice.merger import MAX_CALL_BYTES, MAX_SAMPLES, part_of
 from forebay.client.errors import ClosedError
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from support.client.scripted_conduit import ScriptedService
 from support.common.fake_clock import settle
-from unit.client.conduitservice.test_attachment_stream import ScriptedService
 
 OPENING_REQUESTS = 2
 
@@ -182,3 +183,11 @@ async def test_close_without_a_connection_fails_the_written_and_the_unwritten_ca
             await outcome
     with pytest.raises(ClosedError):
         await session.send("c")
+
+
+async def test_unexpected_error_of_a_write_reaches_its_caller(session, monkeypatch):
+    await session.open()
+    monkeypatch.setattr("forebay.client.conduitservice.publisher.CLOSE_TIMEOUT", 0.0)
+    monkeypatch.setattr("forebay.client.conduitservice.batch_writer._write", AsyncMock(side_effect=MemoryError))
+    with pytest.raises(MemoryError):
+        await session.send("a")

@@ -1,4 +1,8 @@
-"""Tracks the reliable samples that no subscription took, from the node that discards them back to their publisher."""
+"""Tracks reliable samples that a receiving node discarded because no subscription accepted them.
+
+The receiving node reports such samples in its acknowledgements. The publishing node combines the reports of all
+receivers to tell the publisher which samples reached nobody.
+"""
 
 from __future__ import annotations
 
@@ -10,36 +14,50 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Set
 
 MAX_RANGES = 8192
-"""More than a window of the multicast group can have, in which every second sample may be for others."""
+"""Maximum number of ranges in a `RangeSet`.
+
+The value is large enough for the worst case on a multicast channel, in which a node discards every second sample of a
+full transmit window.
+"""
 LOCAL = -1
-"""Stands for the publisher's own node among the slot indexes of peers."""
+"""The value that stands for this node wherever destinations are given as indexes into the peer table."""
 
 Range = tuple[int, int]
-"""The first number and the one after the last."""
+"""A half-open range: the first number and the one after the last."""
 
 _FIRST, _STOP = itemgetter(0), itemgetter(1)
 
 
 class Discard(NamedTuple):
-    """Reliable samples that were accepted for a subscriber, which left or overflowed before it took them."""
+    """A report of reliable samples that had a subscriber when they were written, but were not received.
+
+    The subscriber unsubscribed, or its queue overflowed, before it got them.
+    """
 
     publisher: int | None
-    """The publisher's number; None if it has been removed, or belongs to a peer that cannot be notified."""
+    """The number of the local publisher that wrote the samples.
+
+    It is None if that publisher has been removed, or if the samples came from a peer that cannot be told about
+    discards.
+    """
     uri: str
     samples: int
 
 
 class Attempt(list[bytes]):
-    """Samples that their publisher repeats from the first unmatched one.
+    """A batch of samples that its publisher will publish again if no subscriber receives them.
 
-    Once there is one, the unsent samples become unmatched too, so that a new subscriber does not get them early.
+    The publisher repeats the batch from the first sample that reached nobody. So once one sample is discarded, the
+    samples of the batch that are still unsent are dropped too. Otherwise a new subscriber could get them before the
+    repeated sample.
     """
 
 
 class RangeSet:
-    """Ascending, separate ranges of discarded samples.
+    """A sorted set of non-overlapping ranges of sample numbers, such as the numbers of discarded samples.
 
-    Beyond `MAX_RANGES`, the oldest two become one. That may cause a duplicate, but never hides a discard.
+    If there are more than `MAX_RANGES`, the two oldest ranges are merged with the gap between them. Delivered samples
+    in that gap then look discarded and may be published twice, but no discarded sample is forgotten.
     """
 
     __slots__ = ("ranges",)
@@ -60,13 +78,17 @@ class RangeSet:
             ranges[:2] = [(ranges[0][0], ranges[1][1])]
 
     def within(self, first: int, stop: int) -> list[Range]:
-        """Return the parts of the ranges that lie within one."""
+        """Return the parts of this set's ranges that lie between `first` and `stop`."""
         low = bisect_right(self.ranges, first, key=_STOP)
         high = bisect_left(self.ranges, stop, key=_FIRST)
         return [(max(first, start), min(stop, end)) for start, end in self.ranges[low:high]]
 
+    def overlap(self, others: Iterable[Range]) -> list[Range]:
+        """Return the intersection of this set's ranges with the ranges in `others`."""
+        return [part for other in others for part in self.within(*other)]
+
     def forget_before(self, number: int) -> None:
-        """Remove everything before a number."""
+        """Remove all integers below `number` from the set."""
         ranges = self.ranges
         del ranges[: bisect_right(ranges, number, key=_STOP)]
         if ranges and ranges[0][0] < number:
@@ -74,27 +96,51 @@ class RangeSet:
 
 
 class DiscardTally:
-    """Decides the outcome of the samples that all of their destinations have discarded.
+    """Combines the reports in which receiving nodes say which samples of a publisher they have discarded.
 
-    They are lost if all of those were closing, and otherwise unmatched.
+    - If every receiver has discarded a sample because it was shutting down, the sample counts as lost.
+    - If every receiver has discarded it, but not all for that reason, it counts as having no subscriber.
+    - If every receiver with a durable subscription has discarded it, it is reported as not stored.
     """
 
-    __slots__ = ("_destinations", "_discarded", "_given_up", "_on_unmatched")
+    __slots__ = ("_destinations", "_discarded", "_durable", "_given_up", "_on_unmatched", "_on_unstored")
 
-    def __init__(self, destinations: int, on_unmatched: Callable[[int, int], None] = lambda *_: None) -> None:
-        """`destinations` is the number of nodes that get each sample. `on_unmatched` gets a range of positions."""
+    def __init__(
+        self,
+        destinations: int,
+        on_unmatched: Callable[[int, int], None] = lambda *_: None,
+        durable: Set[int] = frozenset(),
+        on_unstored: Callable[[int, int], None] = lambda *_: None,
+    ) -> None:
+        """Create a tracker of which receiving nodes have discarded which of a publisher's samples.
+
+        `destinations` is the number of receiving nodes. `durable` has the peer indexes of the ones with a durable
+        subscription.
+
+        Both callbacks get a range of sample indexes. `on_unmatched` is called when every node has discarded the range.
+        `on_unstored` is called when every node in `durable` has.
+        """
         self._destinations = destinations
         self._on_unmatched = on_unmatched
+        self._durable = durable
+        self._on_unstored = on_unstored
         self._discarded: dict[int, RangeSet] = {}
         self._given_up: dict[int, RangeSet] = {}
 
     def add(self, destination: int, first: int, stop: int) -> None:
-        """Record that a peer, or `LOCAL`, has discarded the publisher's samples in a range of positions."""
-        for each in self._record(self._discarded, destination, first, stop):
-            self._on_unmatched(*each)
+        """Record that a peer, or this node (`LOCAL`), has discarded a range of the publisher's samples."""
+        for positions in self._record(self._discarded, destination, first, stop):
+            self._on_unmatched(*positions)
+        if destination in self._durable:
+            for positions in self.unstored(first, stop):
+                self._on_unstored(*positions)
 
     def give_up(self, peer: int, first: int, stop: int) -> int:
-        """Like `add`, for a closing peer. Return how many of the samples are now lost."""
+        """Record that a peer is shutting down without passing some received samples to its subscribers.
+
+        The samples are those from the index `first` up to `stop`. Return how many of them every receiving node has now
+        abandoned in this way.
+        """
         lost = self._record(self._given_up, peer, first, stop)
         for start, end in [*lost, (stop, stop)]:
             if first < start:
@@ -102,16 +148,28 @@ class DiscardTally:
             first = end
         return sum(end - start for start, end in lost)
 
-    def first_untaken(self, first: int, stop: int, silent: Set[int]) -> int | None:
-        """Return the first position in a range that all destinations but the `silent` ones have discarded."""
-        reports = [each for destination, each in self._discarded.items() if destination not in silent]
-        if len(reports) + len(silent) < self._destinations:
-            return None
-        common = _common(reports, first, stop)
-        return common[0][0] if common else None
+    def untaken(self, first: int, stop: int, silent: Set[int]) -> list[Range]:
+        """Return the ranges of sample indexes between `first` and `stop` that all receiving nodes discarded.
+
+        `silent` has the peer indexes of nodes to leave out of this check.
+        """
+        reports = [ranges for destination, ranges in self._discarded.items() if destination not in silent]
+        return _common(reports, first, stop) if len(reports) + len(silent) >= self._destinations else []
+
+    def unstored(self, first: int, stop: int, silent: Set[int] = frozenset()) -> list[Range]:
+        """Return the ranges of samples that every node with a durable subscription has discarded.
+
+        The result is limited to the sample indexes from `first` up to `stop`. `silent` has the indexes of nodes to
+        leave out, because they cannot answer.
+        """
+        reports = [self._discarded.get(destination, RangeSet()) for destination in self._durable - silent]
+        return _common(reports, first, stop)
 
     def _record(self, reports: dict[int, RangeSet], destination: int, first: int, stop: int) -> list[Range]:
-        """Add a range to the reports of a destination, and return the parts that all destinations have reported."""
+        """Add a range of samples to the ranges that one receiver has reported in `reports`.
+
+        Return the parts of that range which every receiver has now reported.
+        """
         reports.setdefault(destination, RangeSet()).add(first, stop)
         if len(reports) < self._destinations:
             return []
@@ -119,8 +177,8 @@ class DiscardTally:
 
 
 def _common(reports: Iterable[RangeSet], first: int, stop: int) -> list[Range]:
-    """Return the parts of a range that are in all reports."""
+    """Return the intersection of all the range sets in `reports`, limited to `first` up to `stop`."""
     common = [(first, stop)]
     for reported in reports:
-        common = [part for each in common for part in reported.within(*each)]
+        common = reported.overlap(common)
     return common

@@ -1,4 +1,7 @@
-"""Writes samples to every conduit that leads to one of their subscribers, under a congestion policy."""
+"""Writes each sample to all the outgoing channels that are needed to reach its subscribers.
+
+If a channel is full, the publisher's congestion policy decides whether to wait, drop, spill or fail.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +23,11 @@ T = TypeVar("T")
 
 
 class FanOut:
-    """The writers for one origin's samples. The slowest sets the pace, and other origins wait only for their own."""
+    """Writes one publisher's samples to all the channels that lead to its subscribers.
+
+    The publisher can write only as fast as the slowest of those channels accepts samples. Publishers that do not use
+    that channel are not slowed down.
+    """
 
     __slots__ = ("_aliases", "conduit", "origin", "writers")
 
@@ -31,7 +38,11 @@ class FanOut:
         origin: Origin,
         aliases: Mapping[ConduitWriter, ItemEncoder[Any]] | None = None,
     ) -> None:
-        """`conduit` is the ID that the samples are written to. `aliases` replace the encoder for some writers."""
+        """Create an object that writes the same samples to the outgoing channels of all `writers`.
+
+        `conduit` is the channel ID under which the samples are published. Normally all writers use the same sample
+        encoder. `aliases` maps a writer to the encoder that it must use instead.
+        """
         self._aliases = aliases or {}
         self.conduit = conduit
         self.writers = writers
@@ -47,9 +58,10 @@ class FanOut:
     def publish(
         self, publisher: Publisher, samples: Sequence[bytes], now: float, spill: Callable[[Sequence[bytes]], None]
     ) -> Write:
-        """Write samples under the publisher's congestion policy, passing overflow to `spill` if that is the policy.
+        """Write a publisher's samples to all of its outgoing channels.
 
-        Raises `SampleTooLargeError`, `WindowFullError`.
+        The publisher's congestion policy decides what happens to samples that do not fit into the transmit windows.
+        With the SPILL policy, they are passed to the callback `spill`. Raises `SampleTooLargeError`, `WindowFullError`.
         """
         settings, encoder = publisher.settings, publisher.encoder
         if not settings.reliable or settings.congestion is Congestion.BLOCK:
@@ -92,13 +104,14 @@ class FanOut:
         return write
 
     def unspill(self, publisher: Publisher, samples: Sequence[bytes], now: float) -> int:
-        """Write previously spilled samples and return how many were consumed.
+        """Write samples that were read back from a publisher's overflow queue to its outgoing channels.
 
-        A sample that is too large for a peer that has joined since is dropped.
+        Return how many of them, from the first, were written or dropped. A sample is dropped if it is too large for a
+        peer that joined while it was queued.
         """
         encoder, fitting = publisher.encoder, samples
         if not self._accepts(encoder, samples):
-            fitting = samples[: next(at for at, each in enumerate(samples) if not self._accepts(encoder, [each]))]
+            fitting = samples[: next(at for at, sample in enumerate(samples) if not self._accepts(encoder, [sample]))]
         written = self._put(encoder, fitting, now, publisher.position, large=self.check(encoder, fitting))
         publisher.written += written
         if written < len(fitting) or len(fitting) == len(samples):
@@ -110,7 +123,10 @@ class FanOut:
         return all(writer.accepts(self._aliases.get(writer, encoder), items) for writer in self.writers)
 
     def _put(self, encoder: ItemEncoder[T], items: Sequence[T], now: float, position: int, *, large: bool) -> int:
-        """Write the leading items that fit into every window, and return their number."""
+        """Write samples or messages to all channels, and return how many were written.
+
+        Writing stops at the first one that does not fit into the transmit window of every channel.
+        """
         writers, written = self.writers, 0
         if len(writers) == 1:
             encoder = self._aliases.get(writers[0], encoder)
@@ -130,21 +146,30 @@ class FanOut:
         return written
 
     def note_local_subscribers(self) -> None:
-        """Record that the full windows hold up subscribers on this node."""
+        """Mark each outgoing channel with a full transmit window as delaying the subscribers on this node.
+
+        Those subscribers get the same samples, so they wait as long as the publisher does.
+        """
         for writer in self.writers:
             if not writer.has_room(1, 1):
                 writer.delays_local = True
 
     def _note_full(self) -> None:
-        """Record whom the full windows hold up."""
+        """Record on each full outgoing channel which other channels carry the same samples.
+
+        A sample is written to all of them together, so one full channel delays the others.
+        """
         if len(self.writers) > 1:
             for writer in self.writers:
                 if not writer.has_room(1, 1):
-                    writer.companions.update(self.writers)
+                    writer.companions[self.origin.publisher or self.origin.uri] = self.writers
 
 
 def _joined(write: Write, parts: Sequence[Write], publisher: Publisher | None) -> Write:
-    """Make `write` follow the slowest of its parts, one for each conduit."""
+    """Combine the per-channel writes `parts` of the same samples into the one result `write`.
+
+    `write` counts a sample as written once every channel has accepted it, and finishes when all parts have finished.
+    """
     open_parts = {part for part in parts if part.pending}
 
     def progressed(_part: Write) -> None:

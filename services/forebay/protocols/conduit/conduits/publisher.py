@@ -1,4 +1,4 @@
-"""The write path of a node: publishers, their congestion policies and their writes."""
+"""Defines publishers, their policies for a full transmit window, and the progress of each write."""
 
 from __future__ import annotations
 
@@ -54,13 +54,13 @@ class PublisherSettings:
     deadline: float = inf
     """Seconds that samples wait for window space, with BLOCK."""
     switching: bool = False
-    """Whether to use a peer's unicast conduit while that peer is the only subscriber."""
+    """Whether to send on a peer's unicast channel instead of `conduit` while only that peer subscribes."""
     history: int = 0
     """Number of recent reliable samples to retain for late subscribers that request them."""
 
     @property
     def always_waits(self) -> bool:
-        """Whether samples wait for window space, however long that takes."""
+        """Whether the publisher is reliable, and blocks without a time limit when the transmit window is full."""
         return self.reliable and waits_forever(self.congestion, self.deadline)
 
 
@@ -72,6 +72,7 @@ class Publisher:
         "discarded",
         "doubtful_until",
         "dropped",
+        "durable",
         "encoder",
         "expired",
         "lost",
@@ -84,6 +85,7 @@ class Publisher:
         "spilled",
         "spilling",
         "unmatched",
+        "unstored",
         "written",
     )
 
@@ -92,49 +94,91 @@ class Publisher:
         self.settings = settings
         self.encoder = SampleEncoder(settings.rid, reliable=settings.reliable)
         self.named = True
-        """Whether the resource ID is settled. Nothing is written before that."""
+        """Whether the peers have agreed on the numeric ID of the publisher's resource.
+
+        No sample is written before that.
+        """
         self.spilling = False
-        """Whether earlier samples are spilled, so that later ones must be spilled too."""
+        """Whether the publisher has samples in its spill queue, the overflow for a full transmit window.
+
+        New samples must then go to that queue too, so that they stay in order.
+        """
         self.written = 0
-        """Samples sent."""
+        """Number of samples sent."""
         self.dropped = 0
-        """Samples dropped, with DROP."""
+        """Number of samples dropped under the DROP policy, or spilled and then found too large for a new peer."""
         self.spilled = 0
-        """Samples spilled, with SPILL."""
+        """Number of samples spilled under the SPILL policy."""
         self.expired = 0
-        """Samples whose deadline passed, with BLOCK."""
+        """Number of samples whose deadline passed under the BLOCK policy."""
         self.lost = 0
-        """Samples that a subscriber had not acknowledged when its session ended, once per subscriber."""
+        """Number of samples that were still unacknowledged when a subscriber's session ended.
+
+        A sample that several subscribers missed is counted once for each of them.
+        """
         self.position = 0
-        """The position of the next sample. Samples are numbered as they leave for their subscribers."""
+        """The index of the next sample. Samples are numbered as they are sent to their subscribers."""
         self.doubtful_until = 0
-        """Its position at the latest loss, except those of peers that `skip_suspended` skips from the start."""
+        """The index of the first sample that was written after this publisher's latest reported loss.
+
+        Any earlier sample may be among the lost ones. A loss does not change this value if the samples were never sent
+        to the peer, and the option `skip_suspended` allows ignoring that peer.
+        """
         self.aside = 0
-        """Samples that were spilled, and have no position yet."""
+        """Number of this publisher's samples that wait in the spill (overflow) queue.
+
+        They are not counted in `position` until they leave that queue.
+        """
         self.unmatched = RangeSet()
-        """The positions of the samples that no subscription took."""
+        """The indexes of the samples that no subscriber received."""
         self.discarded = 0
-        """How many of those had a subscriber when they were written."""
+        """Number of samples that no subscriber received, although there was one when they were written."""
+        self.unstored = RangeSet()
+        """The indexes of the samples that no durable subscription received."""
+        self.durable = RangeSet()
+        """The samples that count as delivered only once a durable subscription has received them.
+
+        They are stored as ranges of indexes among all samples of this publisher.
+        """
         self.removed = False
-        """Whether the publisher was removed, so that its number may belong to another."""
+        """Whether the publisher was removed from the node.
+
+        Its publisher number may then have been reused for a new one.
+        """
         self.removal = Waiters()
-        """Woken when it is removed."""
+        """The callbacks to wake when the publisher is removed."""
 
     def name(self, rid: int) -> None:
         """Change the publisher's resource ID."""
         self.settings = replace(self.settings, rid=rid)
         self.encoder = SampleEncoder(rid, reliable=self.settings.reliable)
 
+    def require_storage(self, position: int, count: int) -> None:
+        """Mark `count` samples, starting at the index `position`, as samples that must be stored.
+
+        Such a sample counts as delivered only if a durable subscription has received it.
+        """
+        if count:
+            self.durable.add(position, position + count)
+
     def taken_from(self, position: int) -> int:
-        """Return how many samples follow from a position before an unmatched one. Call it once they are settled."""
-        unmatched = self.unmatched.within(position, self.position)
-        stop = unmatched[0][0] if unmatched else self.position
+        """Return how many consecutive samples, starting at the index `position`, were delivered.
+
+        Call this only after the receivers have acknowledged those samples, because any sample that was not reported as
+        discarded counts as delivered.
+        """
+        untaken = self.unmatched.within(position, self.position)
+        untaken += self.unstored.overlap(self.durable.within(position, self.position))
+        stop = min(untaken)[0] if untaken else self.position
         return max(0, stop - position)
 
     def congested(
         self, write: Write, rest: Sequence[bytes], conduit: int, spill: Callable[[Sequence[bytes]], None]
     ) -> None:
-        """Apply a non-blocking congestion policy to the samples that did not fit. Raises `WindowFullError`."""
+        """Spill, drop or refuse the samples `rest`, which did not fit into the transmit window.
+
+        The publisher's congestion policy decides. Raises `WindowFullError` to refuse them.
+        """
         match self.settings.congestion:
             case Congestion.SPILL:
                 write.spilled = len(rest)
@@ -150,7 +194,11 @@ class Publisher:
 
 
 class Write:
-    """Progress and outcome of one write. If items had to wait, `done` is called when none is pending any more."""
+    """The progress and result of writing one batch of samples or messages.
+
+    Items that do not fit into the transmit window may wait for space. In that case, the callback `done` is called once
+    no item is waiting any more.
+    """
 
     __slots__ = (
         "_items",
@@ -169,7 +217,7 @@ class Write:
     )
 
     def __init__(self, items: Sequence[object], deadline: float = inf) -> None:
-        """`deadline` is the time at which pending items expire."""
+        """Create a write whose pending items expire at the time `deadline`."""
         self._items = items
         self._waiters: Waiters | None = None
         self.deadline = deadline
@@ -177,22 +225,22 @@ class Write:
         self.progressed: Callable[[Write], None] = ignore
         """Called when some items were written while others still wait."""
         self.position = 0
-        """The position of the first item among the samples of its publisher."""
+        """The index of this write's first sample among all samples that its publisher has written."""
         self.unmatched = 0
-        """Written items that had no subscriber."""
+        """Number of written items that had no subscriber."""
         self.written = 0
         """Number of leading items that were sent."""
         self.dropped = 0
         self.spilled = 0
         self.expired = 0
         self.failed = 0
-        """Items rejected by an error that occurred after the write had started to wait."""
+        """Number of this write's samples that were not sent because of an error during their wait."""
         self.error: ConduitError | None = None
-        """That error."""
+        """The error that failed the write after it had started to wait, if any."""
 
     @classmethod
     def completed(cls, items: Sequence[object]) -> Write:
-        """Return a write in which all items count as written."""
+        """Return a finished `Write`, which reports that all the samples in `items` were written."""
         write = cls(items)
         write.written = len(items)
         return write
@@ -203,20 +251,23 @@ class Write:
         return len(self._items) - self.written - self.dropped - self.spilled - self.expired - self.failed
 
     def obstacle(self) -> Obstacle | None:
-        """Return what to wait for while items are pending."""
+        """Return an object to wait on until all samples of this write have entered a transmit window.
+
+        Return None if no sample is waiting.
+        """
         if not self.pending:
             return None
         self._waiters = self._waiters or Waiters()
         return Obstacle(self._waiters)
 
     def finish(self) -> None:
-        """Report that no item is pending any more."""
+        """Mark the write as finished: call `done` and wake the callers that wait for it."""
         self.done(self)
         if self._waiters:
             self._waiters.wake()
 
     def follow(self, other: Write) -> None:
-        """Take over the outcome of another write of the same items."""
+        """Copy the progress of another write of the same items, and finish when that write finishes."""
         self.written, self.dropped = other.written, other.dropped
         self.spilled, self.expired = other.spilled, other.expired
         self.failed, self.error = other.failed, other.error
@@ -233,12 +284,15 @@ class Write:
         self.finish()
 
     def expire(self) -> None:
-        """Count the pending items as expired and complete the write."""
+        """Give up this write because it has waited too long. Its unsent samples are counted as expired."""
         self.expired += self.pending
         self.finish()
 
     def fail(self, error: ConduitError) -> None:
-        """Complete the write with an error that can no longer be raised to the caller."""
+        """End a waiting write because of an error, and count its unsent samples as failed.
+
+        The call that started the write has already returned, so the error is stored in `error` rather than raised.
+        """
         if isinstance(error, WindowFullError):
             self.written = error.accepted
         self.error = error

@@ -1,4 +1,4 @@
-"""The queue of writes in front of one conduit's transmit window."""
+"""Writes to one outgoing channel, and queues the writes that do not fit into its transmit window."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from forebay.protocols.conduit.conduits.item_encoder import ItemEncoder
+    from forebay.protocols.conduit.conduits.publisher import Publisher
     from forebay.protocols.conduit.conduits.receipts import Origin
     from forebay.protocols.conduit.conduits.transmit import TransmitConduit
 
@@ -26,7 +27,10 @@ class _Blocked(NamedTuple):
 
     write: Write
     resume: Callable[[float], int]
-    """Raises `SampleTooLargeError` if a peer that has joined since does not accept the sample."""
+    """A function that writes more of the waiting samples, and returns how many.
+
+    It raises `SampleTooLargeError` if a sample is too large for a peer that has joined during the wait.
+    """
     origin: Origin | None
 
 
@@ -37,15 +41,22 @@ class ConduitWriter:
 
     def __init__(self, conduit: TransmitConduit) -> None:
         self.conduit = conduit
-        self.companions: set[ConduitWriter] = set()
-        """Writers to other subscribers of samples that are waiting for this one."""
+        self.companions: dict[Publisher | str, Sequence[ConduitWriter]] = {}
+        """For each publisher or URI that is blocked by this full channel, all the writers that it sends through.
+
+        This shows which other peers are delayed too. The writers all refer to one shared sequence, because separate
+        copies would need quadratic memory when there are many devices.
+        """
         self.delays_local = False
-        """Whether subscribers on this node are waiting for this one too."""
+        """Whether a publisher that is blocked by this channel's full window also has subscribers on this node."""
         self._blocked: deque[_Blocked] = deque()
         self._full_at = -1
-        """The window's free bytes when it was last found full."""
+        """The free bytes in the transmit window when a write last failed to fit, or -1."""
         self._tried_base = -1
-        """The window's base before that attempt. Another thread may have freed the space that `_full_at` shows."""
+        """The oldest unacknowledged sequence number at the time of the last attempt to write.
+
+        If the window has advanced since then, space was freed and a blocked write can be tried again.
+        """
 
     @property
     def blocked(self) -> bool:
@@ -59,23 +70,26 @@ class ConduitWriter:
 
     @property
     def messages_waiting(self) -> bool:
-        """Whether any write of the declaration layer, which has no origin, is waiting for window space."""
-        return any(each.origin is None for each in self._blocked)
+        """Whether any control message, such as a declaration, is waiting for window space. Samples do not count."""
+        return any(blocked.origin is None for blocked in self._blocked)
 
     @property
     def blocked_writes(self) -> list[Write]:
         """The writes waiting for window space, in order."""
-        return [each.write for each in self._blocked]
+        return [blocked.write for blocked in self._blocked]
 
     @property
     def due(self) -> float:
-        """Time of the next work: immediately if writes are waiting and the window has gained space."""
+        """The time at which this channel next has timer work.
+
+        If writes are waiting and the transmit window has gained space, it is minus infinity, which means now.
+        """
         if not self.blocked:
             return self.conduit.due
         window = self.conduit.window
         if window.free_samples and (window.free_bytes != self._full_at or window.base != self._tried_base):
             return -inf
-        return min(self.conduit.due, min((each.write.deadline for each in self._blocked), default=inf))
+        return min(self.conduit.due, min((blocked.write.deadline for blocked in self._blocked), default=inf))
 
     def has_room(self, samples: int, nbytes: int) -> bool:
         """Return whether this many samples and bytes can be written without waiting."""
@@ -83,7 +97,7 @@ class ConduitWriter:
         return not self.blocked and samples <= window.free_samples and nbytes <= window.free_bytes
 
     def capacity_for(self, encoder: ItemEncoder[T], items: Sequence[T], *, large: bool) -> int:
-        """Return a number of leading items that `put` is certain to accept."""
+        """Return how many of these items, from the first, are certain to fit into the transmit window."""
         conduit, window = self.conduit, self.conduit.window
         if self.blocked:
             return 0
@@ -125,10 +139,11 @@ class ConduitWriter:
         large: bool,
         eager: bool = False,
     ) -> int:
-        """Add items to the window, ahead of any that wait, and return how many fit.
+        """Add samples or messages to the transmit window without waiting, and return how many fit.
 
-        `position` is that of the first item in its publisher's samples.
-        `large` is from `check`. For `eager`, see `TransmitConduit.write`.
+        They go ahead of any writes that are waiting for space. `position` is the index of the first one among its
+        publisher's samples. `large` says whether any of them needs fragmentation. With `eager`, a full window may send
+        its unsent samples at once to make room.
         """
         conduit = self.conduit
         if not large:
@@ -149,7 +164,11 @@ class ConduitWriter:
         *,
         large: bool,
     ) -> Write:
-        """Write items that passed `check`. Those that do not fit wait until `deadline`."""
+        """Write samples or messages reliably.
+
+        Those that do not fit into the transmit window wait for space until `deadline`. First call `check` to validate
+        their sizes, and pass its result as `large`.
+        """
         write, eager = Write(items, deadline), deadline == inf
         if not self.blocked:
             self._tried_base = self.conduit.window.base
@@ -172,7 +191,10 @@ class ConduitWriter:
         return write
 
     def send(self, encoder: ItemEncoder[T], items: Sequence[T], now: float, *, large: bool) -> None:
-        """Send items unreliably. `large` is the result of `check`."""
+        """Send samples or messages without acknowledgement or retransmission.
+
+        `large` says whether any of them needs fragmentation, as returned by `check`.
+        """
         if not large:
             self.conduit.send(encoder, items, now)
             return
@@ -189,7 +211,7 @@ class ConduitWriter:
             return
         self._tried_base = self.conduit.window.base
         self.conduit.proceed(now)
-        for late in [each for each in blocked if each.write.deadline <= now]:
+        for late in [entry for entry in blocked if entry.write.deadline <= now]:
             blocked.remove(late)
             late.write.expire()
         while blocked and not self.conduit.fragmenter.unfinished and not self._continue_write(blocked[0], now):
@@ -197,7 +219,10 @@ class ConduitWriter:
         self._full_at = self.conduit.window.free_bytes if self.blocked else -1
 
     def leave(self, peer: int) -> Counter[Origin]:
-        """Remove a member, and return how many samples for it, sent or waiting, it has not acknowledged."""
+        """Remove a receiving peer, and return how many samples it loses, by publisher or URI.
+
+        This counts the samples that it has not acknowledged, and those that still wait for space in the window.
+        """
         lost = self.conduit.leave(peer)
         for write, _, origin in self._blocked:
             if origin and peer in origin.peers:
