@@ -1,0 +1,93 @@
+"""The program of a ConduitNode: the real node and servicer, without the configuration service and the gRPC server."""
+
+import asyncio
+from contextlib import suppress
+
+from forebay.api.v1alpha1.conduitnode import ConduitNodeSpec
+from forebay.conduit import specs
+from forebay.conduit.durable.recovery import recover
+from forebay.conduit.node import ServiceNode
+from forebay.conduit.servicer import ConduitServicer
+from forebay.conduit.subscription_handler import SubscriptionHandler
+from forebay.pb.conduit.v1 import conduit_pb2 as pb
+from forebay.protocols.conduit.device import Device, Right
+from forebay.runtime import ServiceError, Supervisor
+from forebay.spill import SpillError
+from support.conduit.simulation.plan import FaultKind
+from support.conduit.simulation.redis import FakeSpill
+
+PORT = 7448
+ALL_URIS = "/plant/**"
+SHARED_KEY = b"the key that the nodes share"
+
+
+def endpoint_of(machine):
+    return f"udp/{machine.host}:{PORT}"
+
+
+def key_of(device):
+    return device.name.encode() * 3
+
+
+async def run_node(world, process):
+    machine, plan = process.machine, world.plan
+    spec = _spec(plan, machine)
+    settings = specs.node_settings(spec, machine.name.encode(), {1: SHARED_KEY} if plan.has_device_keys else {})
+    transport = specs.transport_settings(spec, machine.host, ())
+    tasks = Supervisor(world.loop, world.loop.random)
+    process.spawn(_raise_crash(tasks))
+    spill = FakeSpill(world.redis[machine])
+    recovered = None
+    with suppress(SpillError):
+        recovered = await recover(spill, "0")
+    node = ServiceNode(settings, transport, specs.client_settings(spec), world.loop, tasks)
+    await node.start()
+    servicer = ConduitServicer()
+    process.servicer = servicer
+    process.node = servicer.node = node
+    admit_devices(world, process)
+    node.spill_to(spill, "0", recovered)
+    if machine.has_archive:
+        process.spawn(_create_archive(node))
+    await process.stopping.wait()
+    process.servicer = process.node = None
+    node.withdraw_subscribers()
+    servicer.end()
+    await node.close()
+
+
+def admit_devices(world, process):
+    """Give a running node the rights that the current faults leave the devices."""
+    if not (world.plan.has_device_keys and process.node):
+        return
+    devices = []
+    for device in world.plan.devices:
+        faults = world.faults[device]
+        is_revoked = FaultKind.REVOKED in faults and process.machine is world.plan.revoking_node
+        patterns = ["/plant/elsewhere/**" if is_revoked else f"/plant/{device.name}/**"]
+        if FaultKind.GRANTED in faults:
+            patterns.append("/plant/spare/**")
+        devices.append(Device(device.name, Right(tuple(patterns)), Right((ALL_URIS,)), key_of(device)))
+    process.node.admit(devices)
+
+
+def _spec(plan, machine):
+    earlier_nodes = plan.nodes[: plan.nodes.index(machine)]
+    spec = {"peers": list(map(endpoint_of, earlier_nodes)), "resumePeriod": f"{plan.resume_period}s"}
+    if plan.has_device_keys:
+        spec["authentication"] = {"keys": [{"id": 1, "keyFrom": {"secretRef": {"name": "keys", "key": "shared"}}}]}
+    if plan.window_samples:
+        conduit = {"window": {"samples": plan.window_samples}}
+        spec["conduits"] = [conduit, conduit]
+    return ConduitNodeSpec.model_validate(spec)
+
+
+async def _raise_crash(tasks):
+    raise await tasks.crashed()
+
+
+async def _create_archive(node):
+    while True:
+        with suppress(ServiceError):
+            return await SubscriptionHandler(node).create(pb.CreateSubscriptionRequest(name="archive", uri=ALL_URIS))
+        await asyncio.sleep(0.5)

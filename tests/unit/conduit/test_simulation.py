@@ -1,0 +1,73 @@
+"""`deliver` keeps its promises under random faults. docs/contributing/testing.md says how to run more seeds."""
+
+import pytest
+
+from forebay.client.conduitservice import drain_calls
+from support.conduit.simulation import planted_faults
+from support.conduit.simulation.world import simulate
+
+FAILED_SEEDS = {
+    15: "an oversized call failed all later ones",
+    20: "several resends counted as one attempt",
+    25: "a refused sample was confirmed as stored",
+    82: "each caller's timeout cancelled a shared confirmation",
+    1415: "a publisher whose attachment ended during its declaration waited forever",
+    3169: "the same, after two resets",
+}
+"""The seeds that have found a fault. Add one when you fix its fault."""
+SEEDS = 500
+SEEDS_PER_TEST = 50
+PLANTED_FAULTS = {
+    planted_faults.loss_does_not_void_an_attempt: 23,
+    planted_faults.several_resends_count_as_one: 10,
+    planted_faults.repetition_skips_the_first_untaken_sample: 16,
+    planted_faults.repetition_is_not_counted: 10,
+    planted_faults.discards_are_ignored: 16,
+    planted_faults.any_subscriber_confirms_a_durable_call: 25,
+    planted_faults.suspended_peer_counts_as_having_acknowledged: 39,
+    planted_faults.confirmation_in_the_stream_covers_later_batches: 277,
+    planted_faults.peer_is_acknowledged_before_redis_has_its_samples: 56,
+    planted_faults.client_is_confirmed_before_redis_has_its_samples: 7,
+}
+"""Each fault with the seed to try first. If the timing of the product changes, another seed may have to catch it."""
+
+
+def check(seed):
+    result = simulate(seed)
+    assert not result.violations, "\n".join([f"seed {seed}", *result.log])
+    assert result.confirmed_calls
+
+
+@pytest.mark.parametrize("seed", [0, 1, 7, 23, 39, 56, *FAILED_SEEDS])
+def test_selected_seeds_keep_the_promises_of_deliver(seed):
+    check(seed)
+
+
+@pytest.mark.parametrize("seed", [25, 39, 82])
+def test_shared_confirmations_keep_the_promises_of_deliver(seed, monkeypatch):
+    monkeypatch.setattr(drain_calls, "MAX_SEPARATE_CALLS", 0)  # Few seeds have that many concurrent calls.
+    check(seed)
+
+
+@pytest.mark.slow
+@pytest.mark.long("further seeds")
+@pytest.mark.parametrize("first", range(0, SEEDS, SEEDS_PER_TEST))
+def test_further_seeds_keep_the_promises_of_deliver(first):
+    for seed in range(first, first + SEEDS_PER_TEST):
+        check(seed)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [3, 10, 25])
+def test_seed_repeats_exactly(seed):
+    assert simulate(seed) == simulate(seed)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("plant", PLANTED_FAULTS)
+def test_simulation_catches_a_planted_fault(plant):
+    with plant():
+        seeds = PLANTED_FAULTS[plant], *range(SEEDS)
+        violations = next(filter(None, (simulate(seed).violations for seed in seeds)), None)
+    assert violations
+    assert violations[0].startswith(("confirmed, but", "more copies"))
