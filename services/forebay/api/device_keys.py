@@ -1,7 +1,10 @@
-"""Reads the key files of a ConduitNode's devices, whose lines are `NAME:KEY`. No message quotes a line."""
+"""Reads the files that list the authentication keys of a ConduitNode's devices.
+
+Each line is `NAME:KEY`. Warnings never quote a line, because the keys are secret.
+"""
 
 import re
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import NamedTuple
@@ -12,16 +15,20 @@ from forebay.api.violations import Violation
 from forebay.util.plurals import Count
 
 MAX_KEYS_PER_DEVICE = 2
-"""The old and the new one, during a rotation."""
+"""Maximum number of keys per device: the old and the new one, during a rotation."""
 MAX_DEVICES = 16_384
-"""Lines that are read from one file."""
+"""Maximum number of device keys that are read from one key file."""
+MAX_NAMED_LINES = 20
+"""Maximum number of line numbers that a warning shows for one problem."""
+DEVICE_KEY = re.compile("[!-~]{16,64}")
+_SHARED_KEY = "its key is in spec.authentication.keys, which have all rights; replace both"
+_LINE_END = re.compile("\r\n|\r|\n")
 _BYTE_ORDER_MARK = "\ufeff"
 _NAME = re.compile(DEVICE_NAME)
-_KEY = re.compile("[!-~]{16,64}")
 
 
 class KeyLine(NamedTuple):
-    """A valid line."""
+    """A parsed `NAME:KEY` line of a device key file, with its line number."""
 
     number: int
     name: str
@@ -33,7 +40,7 @@ class DeviceKeys:
     """The keys that a node accepts from its devices."""
 
     rules: dict[tuple[str, str], list[DeviceRule]] = field(default_factory=dict, repr=False)
-    """The rules that list each pair of name and key."""
+    """Maps each (device name, key) to the device rules whose key files contain it."""
     warnings: list[Violation] = field(default_factory=list)
 
 
@@ -41,15 +48,15 @@ def parse_key_file(text: str) -> tuple[list[KeyLine], list[tuple[int, str]]]:
     """Return the valid lines, and the number and the problem of each other one. `#` begins a comment line."""
     lines: list[KeyLine] = []
     problems: list[tuple[int, str]] = []
-    for number, line in enumerate(text.split("\n"), 1):
-        name, separator, key = line.removeprefix(_BYTE_ORDER_MARK).strip().partition(":")
+    for number, line in enumerate(_LINE_END.split(text), 1):
+        name, separator, key = _stripped(line).partition(":")
         if name.startswith("#") or not (name or separator):
             continue
         if not separator:
             problems.append((number, "it has no colon; write NAME:KEY"))
         elif not _NAME.fullmatch(name):
             problems.append((number, "its name is invalid; use 1 to 16 letters, digits, '_' and '-'"))
-        elif not _KEY.fullmatch(key):
+        elif not DEVICE_KEY.fullmatch(key):
             problems.append((number, "its key is invalid; use 16 to 64 ASCII characters without spaces"))
         elif len(lines) >= MAX_DEVICES:
             problems.append((number, f"a file holds at most {MAX_DEVICES:,} keys; use another ConduitNode"))
@@ -58,34 +65,41 @@ def parse_key_file(text: str) -> tuple[list[KeyLine], list[tuple[int, str]]]:
     return lines, problems
 
 
+def _stripped(text: str) -> str:
+    return text.removeprefix(_BYTE_ORDER_MARK).strip()
+
+
 def common_keys(previous: str, stated: str) -> str:
-    """Return a key file with the stated keys of the devices that both files name."""
-    names = {each.name for each in parse_key_file(previous)[0]}
+    """Return the new key file, `stated`, without the devices that the `previous` key file does not have."""
+    names = {line.name for line in parse_key_file(previous)[0]}
     lines = parse_key_file(stated)[0]
-    if all(each.name in names for each in lines):
+    if all(line.name in names for line in lines):
         return stated
-    return "".join(f"{each.name}:{each.key}\n" for each in lines if each.name in names)
+    return "".join(f"{line.name}:{line.key}\n" for line in lines if line.name in names)
 
 
 def read_device_keys(spec: ConduitNodeSpec, read: Callable[[SecretReference], str | None]) -> DeviceKeys:
-    """Return the usable keys of all rules. `read` returns None for a missing value, which admits no device."""
+    """Read the key files of a ConduitNode's device rules, and return the valid keys with any warnings.
+
+    `read` returns the value of a Secret key, or None if it is missing. A missing value admits no device.
+    """
     found = DeviceKeys()
     if spec.authentication is None:
         return found
-    shared = {(read(each.key_from.secret_ref) or "").strip() for each in spec.authentication.keys}
+    shared = {_stripped(read(key.key_from.secret_ref) or "") for key in spec.authentication.keys}
     owners: dict[str, str] = {}
     counts: Counter[str] = Counter()
     for position, rule in enumerate(spec.authentication.devices or ()):
         lines, problems = parse_key_file((read(rule.keys_from.secret_ref) or "") if rule.keys_from else "")
         for number, name, key in lines:
             if key in shared:
-                problems.append((number, "its key is in spec.authentication.keys, which have all rights; replace both"))
+                problems.append((number, _SHARED_KEY))
             elif owners.setdefault(key, name) != name:
-                problems.append((number, f"its key is also that of {owners[key]}; give each device its own"))
+                problems.append((number, "its key is also that of an earlier device; give each device its own"))
             elif (name, key) in found.rules:
                 found.rules[name, key].append(rule)
             elif counts[name] >= MAX_KEYS_PER_DEVICE:
-                problems.append((number, f"{name} already has {MAX_KEYS_PER_DEVICE} keys; remove an old one"))
+                problems.append((number, f"its device already has {MAX_KEYS_PER_DEVICE} keys; remove an old one"))
             else:
                 counts[name] += 1
                 found.rules[name, key] = [rule]
@@ -95,11 +109,20 @@ def read_device_keys(spec: ConduitNodeSpec, read: Callable[[SecretReference], st
 
 
 def _ignored_lines(position: int, problems: list[tuple[int, str]]) -> Iterator[Violation]:
-    if problems:
-        number, problem = min(problems)
-        subject = Count(len(problems), "line is", "lines are")
-        path = ("spec", "authentication", "devices", position, "keysFrom")
-        yield Violation(path, f"{subject} ignored, such as line {number}: {problem}")
+    """Yield one warning for each kind of problem in a key file, with the numbers of the affected lines.
+
+    The warning about a shared key comes first, because some commands show only the first few warnings.
+    """
+    lines: defaultdict[str, list[str]] = defaultdict(list)
+    for number, problem in sorted(problems):
+        lines[problem].append(str(number))
+    path = ("spec", "authentication", "devices", position, "keysFrom")
+    for problem in sorted(lines, key=lambda problem: problem != _SHARED_KEY):
+        numbers = ", ".join(lines[problem][:MAX_NAMED_LINES])
+        if lines[problem][MAX_NAMED_LINES:]:
+            numbers += f" and {len(lines[problem]) - MAX_NAMED_LINES:,} more"
+        subject = f"line {numbers} is" if len(lines[problem]) == 1 else f"lines {numbers} are"
+        yield Violation(path, f"{subject} ignored: {problem}")
 
 
 def _too_many(spec: ConduitNodeSpec, devices: int) -> Iterator[Violation]:

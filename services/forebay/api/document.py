@@ -12,10 +12,9 @@ from typing import Any
 import yaml
 from yaml.constructor import SafeConstructor
 
-from forebay.api.errors import ManifestError
+from forebay.api.errors import ManifestError, Path, Violation
 from forebay.api.json_stream import as_yaml
 from forebay.api.text_file import MAX_TEXT_BYTES
-from forebay.api.violations import Path, Violation
 
 # The C parser is ten times faster, but PyYAML only has it if it was built with libyaml.
 Loader = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
@@ -56,14 +55,17 @@ class Document:
     value: Any = None
     """The parsed content: dicts, lists, strings, numbers, booleans and None."""
     flaws: dict[Path, str] = field(default_factory=dict)
-    """Why values could not be read, by path. This matters only in a document that is used: see `check`."""
+    """An error message for each value that could not be parsed, by its path.
+
+    `check` raises these errors, so they do not matter in a document that is skipped.
+    """
     doubts: dict[Path, str] = field(default_factory=dict)
     """Warnings about values that may not mean what their author intended, by path. They quote no value."""
     unquoted: dict[Path, str] = field(default_factory=dict, repr=False)
-    """The text of each unquoted string and floating-point number, by path."""
+    """The original text of each unquoted string and floating-point number in the document, by its path."""
 
     def check(self) -> None:
-        """Raise `ManifestError` if a value could not be read."""
+        """Raise `ManifestError` for the first value in this YAML document that could not be parsed."""
         if self.flaws:
             raise self.error(*next(iter(self.flaws.items())))
 
@@ -134,7 +136,10 @@ class _Reader:
 
     def __init__(self, document: Document, budget: int) -> None:
         self.budget = budget
-        """The bytes that aliases may still add. Nested aliases can expand a small file to gigabytes."""
+        """Number of bytes that expanding YAML aliases may still add to the document.
+
+        Without this limit, nested aliases could expand a small file to gigabytes.
+        """
         self._document = document
         self._seen: set[int] = set()
 
@@ -152,7 +157,10 @@ class _Reader:
             return None
 
     def _visit(self, node: yaml.Node, path: Path, depth: int) -> None:
-        """Charge an alias, which appears as a repeated node, about the size of an indented line with its value."""
+        """Check the size and depth limits for a YAML node, and raise `ManifestError` if one is exceeded.
+
+        A node that was seen before is an alias. It uses up about as much of the size budget as a line with its value.
+        """
         if id(node) in self._seen:
             self.budget -= 2 * (depth + 1) + len(node.value)
         self._seen.add(id(node))
@@ -169,7 +177,10 @@ class _Reader:
         return values
 
     def _entries(self, node: yaml.MappingNode, path: Path, depth: int) -> dict[str, tuple[yaml.Node, yaml.Node]]:
-        """Return the nodes of each key and value. As in kubectl, a merge (`<<`) replaces the keys before it."""
+        """Return a YAML mapping's key and value nodes, by key.
+
+        As in kubectl, a merge key (`<<`) overrides the entries that come before it.
+        """
         entries: dict[str, tuple[yaml.Node, yaml.Node]] = {}
         own: dict[str, yaml.Node] = {}
         for key_node, value_node in node.value:
@@ -193,7 +204,10 @@ class _Reader:
         return entries
 
     def _note_duplicate(self, path: Path) -> None:
-        """As in kubectl, the last value applies, unless that may drop a whole manifest."""
+        """Record a duplicate YAML key as a warning, because its last value applies, as in kubectl.
+
+        It is an error instead if it suggests two manifests without `---` between them.
+        """
         if len(path) == 1 or path[-1] in ("apiVersion", "kind", "metadata"):
             self._document.flaws[path] = "is a duplicate key; remove one occurrence, or put --- between two manifests"
         else:
@@ -219,7 +233,7 @@ class _Reader:
 
 
 class _UnreadableError(Exception):
-    """A node is not a supported scalar."""
+    """A YAML node could not be converted to a supported scalar, such as a string or a number."""
 
 
 def _construct(node: yaml.Node) -> Any:
@@ -239,7 +253,7 @@ def _construct(node: yaml.Node) -> Any:
 
 
 def _key(node: yaml.Node) -> str | None:
-    """Return the string that kubectl makes of a key, or None if it makes none."""
+    """Convert a YAML key to a string as kubectl does. Return None if the key has no string form."""
     try:
         value = _construct(node)
     except _UnreadableError:

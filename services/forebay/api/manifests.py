@@ -17,7 +17,8 @@ from forebay.api.document import Document
 from forebay.api.errors import ManifestError, SecretError
 from forebay.api.inheritance import apply_defaults
 from forebay.api.manifest_files import find_documents
-from forebay.api.secrets import OptionalReference, Secrets, is_secret, read_secret, references, secret_value
+from forebay.api.secret_manifests import is_secret, read_secret
+from forebay.api.secrets import OptionalReference, Secrets, key_lists, references, secret_value
 from forebay.api.store_names import foreign_namespace, name_violations
 from forebay.api.v1alpha1 import API_VERSION, KINDS, Outfeed, Peerfeed, Resource, SecretReference
 from forebay.api.violations import Path as FieldPath
@@ -35,7 +36,7 @@ class Manifests:
     secrets: Secrets = field(default_factory=dict, repr=False)
     """Secret values by `namespace/name`, then by key."""
     warnings: tuple[str, ...] = field(default=(), compare=False)
-    """What was skipped in the files, or may have been read in an unintended way."""
+    """Warnings about parts of the files that were skipped, or that may not mean what their author intended."""
 
     def of(self, kind: type[R]) -> tuple[R, ...]:
         """Return all resources of a kind."""
@@ -56,7 +57,10 @@ class ParsedManifest:
     uid: str = ""
     generation: int = 0
     resource: Resource | None = None
-    """None if the manifest is invalid on its own. If set, any violations concern other resources or Secrets."""
+    """The parsed resource, or None if the manifest itself is invalid.
+
+    A parsed resource can still have violations, which later checks add, such as a duplicate name or a missing Secret.
+    """
     violations: list[Violation] = field(default_factory=list)
     warnings: list[str] = field(default_factory=list)
     """One line for each unknown field that was ignored."""
@@ -70,7 +74,7 @@ class ParsedManifest:
 
     @property
     def title(self) -> str:
-        """`Kind/name`, omitting any part that is unknown."""
+        """The manifest's `Kind/name`, for messages. A missing kind or name is left out."""
         return "/".join(filter(None, (self.kind, self.name))) or "manifest"
 
     def copy(self) -> "ParsedManifest":
@@ -79,30 +83,42 @@ class ParsedManifest:
 
 
 Check = Callable[[Manifests], Mapping[tuple[str, str, str], Iterable[Violation]]]
-"""Finds further violations in manifests that are valid by the schema, by kind, namespace and name."""
+"""A function that makes additional checks on manifests that have passed schema validation.
+
+It returns the violations of each resource, keyed by the resource's kind, namespace and name.
+"""
 
 
 def read_files(
-    paths: Iterable[Path], *, partial: bool = False, teams: bool = False, check: Check | None = None
+    paths: Iterable[Path],
+    *,
+    partial: bool = False,
+    teams: bool = False,
+    check: Check | None = None,
+    lists: Iterable[str] = (),
 ) -> Manifests:
-    """Read and validate manifest files, and directories of YAML and JSON files or with a kustomization.
+    """Read and validate the manifests in files, directories and kustomizations.
 
-    `partial` allows references to resources and Secrets that are not in the files. `teams` allows children of Stores
-    in other namespaces, and checks each on its own. Raises `ManifestError` with all errors of all files.
+    - `partial` allows references to resources and Secrets that are not in the files.
+    - `teams` allows resources that refer to a Store in another namespace. Each of those is checked in isolation.
+    - `lists` names further Secret values, as `namespace/name/key`, that hold lists of device keys for resources that
+      are not in the files.
+
+    Raises `ManifestError` with all errors of all files.
     """
     problems: list[str] = []
     warnings: list[str] = []
     documents = list(find_documents(paths, problems, warnings))
-    read = [(each, read_object(each.value)) for each in documents if not is_secret(each.value)]
+    read = [(document, read_object(document.value)) for document in documents if not is_secret(document.value)]
     resources = tuple(parsed.resource for _, parsed in read if parsed.resource)
-    secret_documents = [each for each in documents if is_secret(each.value)]
-    secrets = _read_secrets(secret_documents, resources, problems, warnings, partial=partial)
+    secret_documents = [document for document in documents if is_secret(document.value)]
+    secrets = _read_secrets(secret_documents, resources, problems, warnings, partial=partial, other_lists=lists)
     manifests = Manifests(resources, secrets, tuple(warnings))
     local = [parsed for _, parsed in read if not (teams and foreign_namespace(parsed.resource))]
     _check_all(local, secrets, None if problems else check, partial=partial)
     for document, parsed in read:
         found = sorted(parsed.violations, key=lambda violation: document.line(violation.path))
-        problems += [f"{document.location(each.path)}: {parsed.title}: {each}" for each in found]
+        problems += [f"{document.location(violation.path)}: {parsed.title}: {violation}" for violation in found]
     if problems:
         raise ManifestError(problems)
     return manifests
@@ -115,16 +131,23 @@ def _read_secrets(
     warnings: list[str],
     *,
     partial: bool,
+    other_lists: Iterable[str],
 ) -> Secrets:
-    """Return the Secrets' values. Duplicates and binary values are errors only if a resource needs them."""
+    """Return the values of the Secrets among the manifests.
+
+    A binary value is an error only if a resource refers to it. So is a duplicate Secret, unless `partial` is set.
+    """
     needed: dict[str, set[str]] = {}
     for resource in resources if documents else ():
         for _, reference in references(resource):
             needed.setdefault(f"{resource.metadata.namespace}/{reference.name}", set()).add(reference.key)
+    elsewhere = (value.rpartition("/") for value in other_lists)
+    lists = {(name, key) for name, _, key in elsewhere if key not in needed.get(name, ())}
+    lists |= key_lists(resources if needed else ())
     secrets: dict[str, dict[str, str]] = {}
     for document in documents:
         try:
-            name, values = read_secret(document.value)
+            name, values = read_secret(document.value, lists)
         except SecretError as error:
             problems.append(f"{document.location()}: {error}")
             continue
@@ -136,7 +159,8 @@ def _read_secrets(
             if key in needed.get(name, ()):
                 problems.append(f"{subject}: data.{key} is not base64-encoded UTF-8; put plain text in stringData")
             elif partial:
-                warnings.append(f"{subject}: data.{key} is skipped: it is not UTF-8 text")
+                remedy = "if it lists device keys, also pass its ConduitNode"
+                warnings.append(f"{subject}: data.{key} is skipped: it is not UTF-8 text; {remedy}")
         secrets[name] = values
     return secrets
 
@@ -160,7 +184,7 @@ _PARSED: BatchCache[object, ParsedManifest] = BatchCache(lambda value: read_obje
 
 
 def read_objects(values: Sequence[object]) -> list[ParsedManifest]:
-    """Parse the manifests of a configuration document, and return one result for each, in order."""
+    """Parse the manifests that were sent to a service as its configuration. Return one result for each, in order."""
     results = [parsed.copy() for parsed in _PARSED.map(values)]
     check_together(results)
     return results
@@ -189,7 +213,11 @@ def read_object(value: object, *, lenient: bool = False) -> ParsedManifest:
 
 
 def check_together(results: Sequence[ParsedManifest], *, partial: bool = False) -> None:
-    """Add the violations that involve several resources: duplicates, missing parents and inheritance."""
+    """Check the parsed manifests against each other, and add any violations to `results`.
+
+    It finds duplicate names, references to missing parent resources, and Peerfeeds that are invalid with their
+    Outfeed's defaults.
+    """
     seen: set[tuple[str, str, str]] = set()
     for parsed in results:
         if (identity := parsed.identity) in seen and parsed.name:
@@ -201,9 +229,12 @@ def check_together(results: Sequence[ParsedManifest], *, partial: bool = False) 
 
 
 def _check_inheritance(results: Sequence[ParsedManifest]) -> None:
-    """Add the violations that valid Peerfeeds have once their Outfeed's defaults and patterns are applied."""
+    """Check each valid Peerfeed again with its Outfeed's defaults and pattern lists filled in.
+
+    Any violations are added to the Peerfeed's entry in `results`.
+    """
     # Pydantic makes a failing `isinstance` slow.
-    outfeeds = {each.identity: each for parsed in results if type(each := parsed.resource) is Outfeed}
+    outfeeds = {found.identity: found for parsed in results if type(found := parsed.resource) is Outfeed}
     for parsed in results:
         peerfeed = parsed.resource
         if type(peerfeed) is Peerfeed and not parsed.violations:
@@ -231,7 +262,10 @@ def _missing_secrets(parsed: ParsedManifest, secrets: Secrets) -> Iterator[Viola
 
 
 def _named_parents(value: Mapping[str, Any], model: type[Resource]) -> dict[str, tuple[str, str]]:
-    """Return the parents that a manifest refers to, even if the rest of it is invalid."""
+    """Return the kind and name of each resource that a manifest depends on, such as a StoreQueue's Store.
+
+    The keys are the spec fields that hold the references. The rest of the manifest may be invalid.
+    """
     spec = _as_dict(value.get("spec"))
     references = {
         parent: reduce(lambda outer, name: _as_dict(outer.get(name)), parent.split("."), spec)
@@ -245,7 +279,7 @@ def _named_parents(value: Mapping[str, Any], model: type[Resource]) -> dict[str,
 
 
 def identify(value: Mapping[str, Any]) -> ParsedManifest:
-    """Return a result with only the kind and metadata of a manifest, which need not be valid."""
+    """Return a `ParsedManifest` that holds only the kind and metadata of a possibly invalid manifest."""
     metadata = _as_dict(value.get("metadata"))
     return ParsedManifest(
         kind=_as_str(value.get("kind")),

@@ -1,16 +1,13 @@
-"""Secret references, and Kubernetes Secrets supplied among the manifests when running without a cluster.
+"""Finds the Secret references in resources, and their values. Error messages never quote a value."""
 
-Error messages never quote a Secret's values.
-"""
-
-from base64 import b64decode
-from collections.abc import Iterator, Mapping
-from typing import Any
+from collections.abc import Iterable, Iterator, Mapping
 
 from pydantic import BaseModel
 
 from forebay.api.errors import SecretError
-from forebay.api.v1alpha1 import SecretReference
+from forebay.api.secret_manifests import is_secret as is_secret
+from forebay.api.secret_manifests import read_secret as read_secret
+from forebay.api.v1alpha1 import Resource, SecretReference
 from forebay.api.v1alpha1.metadata import CertificateSecret
 from forebay.api.v1alpha1.store import ManagementTls, StoreListenerTls
 from forebay.api.violations import Path
@@ -18,11 +15,9 @@ from forebay.api.violations import Path
 Secrets = Mapping[str, Mapping[str, str]]
 """Secret values by `namespace/name`, then by key."""
 
-FIELDS = {"apiVersion", "kind", "metadata", "type", "data", "stringData", "immutable"}
-
 
 class OptionalReference(SecretReference):
-    """Reference to a key that the Secret need not have."""
+    """A reference to a Secret key that is allowed to be missing."""
 
 
 def references(value: object, path: Path = ()) -> Iterator[tuple[Path, SecretReference]]:
@@ -35,7 +30,7 @@ def references(value: object, path: Path = ()) -> Iterator[tuple[Path, SecretRef
     elif isinstance(value, StoreListenerTls | ManagementTls) and value.trust_clients is False:
         # Leave out the CA, which a Store that is pinned to an earlier release would trust.
         found = references(value.secret_ref, (*path, "secretRef"))
-        yield from ((where, each) for where, each in found if not isinstance(each, OptionalReference))
+        yield from ((where, reference) for where, reference in found if not isinstance(reference, OptionalReference))
     elif isinstance(value, BaseModel):
         for name, inner in vars(value).items():
             if inner and not isinstance(inner, str | int | dict):
@@ -45,31 +40,18 @@ def references(value: object, path: Path = ()) -> Iterator[tuple[Path, SecretRef
             yield from references(item, (*path, position))
 
 
-def is_secret(value: object) -> bool:
-    """Return whether a manifest is a Kubernetes Secret."""
-    return isinstance(value, dict) and value.get("apiVersion") == "v1" and value.get("kind") == "Secret"
+def key_lists(resources: Iterable[Resource | None]) -> set[tuple[str, str]]:
+    """Find the Secret values that the resources use as device key files, and for nothing else.
 
-
-def read_secret(value: Mapping[str, Any]) -> tuple[str, dict[str, str]]:
-    """Return a Secret's `namespace/name` and its values by key. Raises `SecretError` if it is malformed.
-
-    Binary values, such as a key store, are left out: Forebay uses only text.
+    Each is returned as (`namespace/name` of the Secret, key within the Secret).
     """
-    metadata = value.get("metadata")
-    metadata = metadata if isinstance(metadata, dict) else {}
-    name = metadata.get("name")
-    namespace = "default" if metadata.get("namespace") in (None, "") else metadata["namespace"]
-    if not isinstance(name, str):
-        raise SecretError("Secret: metadata.name is required; add it")
-    if not isinstance(namespace, str):
-        raise SecretError(f"Secret/{name}: metadata.namespace is not a string; quote it")
-    if unknown := sorted(value.keys() - FIELDS):
-        raise SecretError(
-            f"Secret/{name}: {unknown[0]} is an unknown field; expected one of {', '.join(sorted(FIELDS))}"
-        )
-    decoded = {key: _decode(name, key, text) for key, text in _string_map(name, value, "data").items()}
-    values = {key: text for key, text in decoded.items() if text is not None}
-    return f"{namespace}/{name}", values | _string_map(name, value, "stringData")
+    lists: set[tuple[str, str]] = set()
+    others: set[tuple[str, str]] = set()
+    for resource in filter(None, resources):
+        for path, reference in references(resource):
+            uses = lists if "keysFrom" in path else others
+            uses.add((f"{resource.metadata.namespace}/{reference.name}", reference.key))
+    return lists - others
 
 
 def secret_value(secrets: Secrets, qualified_name: str, key: str) -> str:
@@ -80,24 +62,3 @@ def secret_value(secrets: Secrets, qualified_name: str, key: str) -> str:
     if key not in data:
         raise SecretError(f"Secret {qualified_name} has no key {key}; add it")
     return data[key]
-
-
-def _string_map(name: str, value: Mapping[str, Any], field: str) -> dict[str, str]:
-    data = value.get(field)
-    if data is None:
-        return {}
-    if not isinstance(data, dict) or not all(isinstance(text, str | None) for text in data.values()):
-        raise SecretError(f"Secret/{name}: {field} is not a map of strings; quote each value")
-    return {key: text or "" for key, text in data.items()}
-
-
-def _decode(name: str, key: str, text: str) -> str | None:
-    try:
-        return b64decode(text.replace("\n", "").replace("\r", ""), validate=True).decode()
-    except UnicodeDecodeError:
-        return None
-    except ValueError:
-        # The cause is not chained because its message would reveal part of the value.
-        raise SecretError(
-            f"Secret/{name}: data.{key} is not base64-encoded UTF-8; put plain text in stringData"
-        ) from None

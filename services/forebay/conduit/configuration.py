@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from forebay.api import read_objects
 from forebay.api.v1alpha1 import ConduitNode, Spill
-from forebay.conduit.devices import check_key_files, device_keys
+from forebay.conduit.devices import device_keys, missing_key_files
 from forebay.conduit.specs import derive_peer_id, multicast_warnings, node_settings, transport_settings
 from forebay.runtime.base_service import BaseSelection
 from forebay.spill.resource import ManagedUrl, is_used, spill_url
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 
 def no_other_pods(_: ConduitNode) -> list[str]:
-    """Return no endpoints: the default for a node that runs as a single process."""
+    """Return an empty list of other pods' endpoints. This is the default, for a node that runs as a single process."""
     return []
 
 
@@ -50,7 +50,7 @@ class NodeConfig:
     settings: NodeSettings
     transport: TransportSettings
     keys: dict[int, bytes] = field(repr=False)
-    """Authentication keys by ID; empty without authentication."""
+    """Authentication keys by key ID; empty without authentication."""
 
 
 @dataclass
@@ -58,7 +58,7 @@ class Selection(BaseSelection[ConduitNode]):
     """The part of a configuration document that concerns one node."""
 
     config: NodeConfig | None = None
-    """None if the ConduitNode is invalid or a key is currently missing."""
+    """The node's settings, or None if the ConduitNode is invalid or a key is currently missing."""
     durability: Durability | None = None
     """The Spill's durability; None without a usable Spill."""
     url: str = field(default="", repr=False)
@@ -66,7 +66,10 @@ class Selection(BaseSelection[ConduitNode]):
 
 
 def select(document: ConfigDocument, identity: NamespacedName, environment: ConduitEnvironment) -> Selection:
-    """Select the resources of one node. Each validation error is reported in the result of its resource."""
+    """Find one ConduitNode and its Spill in a configuration document, and derive the node's settings.
+
+    Validation errors are not raised. The returned object lists each one with the Kubernetes resource that has it.
+    """
     selection = Selection(document)
 
     def accept(resource: object) -> None:
@@ -76,15 +79,16 @@ def select(document: ConfigDocument, identity: NamespacedName, environment: Cond
             selection.url = spill_url(resource, document, environment.managed_url)
         if resource is node and node is not None:
             selection.config = build_config(node, document, environment)
-            check_key_files(node, document)
+            if error := next(missing_key_files(node, document), None):
+                raise error
 
     selection.read(read_objects(document.manifests), ConduitNode, identity, accept)
     if node := selection.resource:
         warnings = multicast_warnings(node.spec, environment.address)
         warnings += map(str, device_keys(node, document).warnings)
         selection.results = [
-            each._replace(warnings=(*each.warnings, *warnings)) if each.identity == node.identity else each
-            for each in selection.results
+            result._replace(warnings=(*result.warnings, *warnings)) if result.identity == node.identity else result
+            for result in selection.results
         ]
     return selection
 
@@ -93,7 +97,7 @@ def build_config(node: ConduitNode, document: ConfigDocument, environment: Condu
     """Derive a node's settings. Raises `FieldError`."""
     spec = node.spec
     transport = transport_settings(spec, environment.address, environment.others(node))
-    peers = (each._replace(host=environment.aliases.get(each.host, each.host)) for each in transport.peers)
+    peers = (peer._replace(host=environment.aliases.get(peer.host, peer.host)) for peer in transport.peers)
     transport = replace(transport, peers=tuple(peers))
     keys = _keys(node, document)
     return NodeConfig(node_settings(spec, derive_peer_id(node, environment.ordinal), keys), transport, keys)
@@ -102,7 +106,7 @@ def build_config(node: ConduitNode, document: ConfigDocument, environment: Condu
 def _keys(node: ConduitNode, document: ConfigDocument) -> dict[int, bytes]:
     """Read the authentication keys from their Secrets. Raises `FieldError`."""
     found: dict[int, bytes] = {}
-    for at, each in enumerate(node.spec.authentication.keys if node.spec.authentication else ()):
-        reference, name = each.key_from.secret_ref, f"spec.authentication.keys[{at}].keyFrom.secretRef"
-        found[each.id] = document.referenced_key(node.metadata.namespace, reference.name, reference.key, name)
+    for at, key in enumerate(node.spec.authentication.keys if node.spec.authentication else ()):
+        reference, name = key.key_from.secret_ref, f"spec.authentication.keys[{at}].keyFrom.secretRef"
+        found[key.id] = document.referenced_key(node.metadata.namespace, reference.name, reference.key, name)
     return found

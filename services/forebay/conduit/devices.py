@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING
 from forebay.api.device_keys import read_device_keys
 from forebay.api.v1alpha1.conduitnode import PLACEHOLDER
 from forebay.protocols.conduit.device import Device, Right
+from forebay.runtime.errors import FieldError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Iterable, Iterator, Sequence
 
     from forebay.api.device_keys import DeviceKeys
     from forebay.api.v1alpha1 import ConduitNode, SecretReference
@@ -28,21 +29,24 @@ def device_keys(node: ConduitNode, document: ConfigDocument) -> DeviceKeys:
     return read_device_keys(node.spec, read)
 
 
-def check_key_files(node: ConduitNode, document: ConfigDocument) -> None:
-    """Raise `FieldError` if a key file is missing."""
+def missing_key_files(node: ConduitNode, document: ConfigDocument) -> Iterator[FieldError]:
+    """Yield an error for each device rule whose `keysFrom` refers to a missing Secret or Secret key."""
     for position, rule in enumerate(_rules(node)):
         if rule.keys_from:
             reference, field = rule.keys_from.secret_ref, f"spec.authentication.devices[{position}].keysFrom.secretRef"
-            document.referenced(node.metadata.namespace, reference.name, reference.key, field)
+            try:
+                document.referenced(node.metadata.namespace, reference.name, reference.key, field)
+            except FieldError as error:
+                yield error
 
 
 def admitted_devices(node: ConduitNode, document: ConfigDocument) -> list[Device]:
-    """Return one device for each key, and one for each rule with networks."""
+    """Return the devices to admit: one for each device key, and one for each rule that admits IP networks."""
     keyed = device_keys(node, document).rules
     devices = [Device(name, *_rights(name, rules), key=key.encode()) for (name, key), rules in keyed.items()]
     for rule in _rules(node):
         if rule.networks:
-            networks = tuple(ip_network(each, strict=False) for each in rule.networks)
+            networks = tuple(ip_network(network, strict=False) for network in rule.networks)
             devices.append(Device(rule.name, *_rights(rule.name, [rule]), networks=networks))
     return devices
 
@@ -53,7 +57,7 @@ def _rules(node: ConduitNode) -> Sequence[DeviceRule]:
 
 
 def _rights(name: str, rules: Sequence[DeviceRule]) -> tuple[Right, Right]:
-    """Return the rights to publish and to subscribe."""
+    """Return what a device may publish and what it may subscribe to, according to its rules."""
     publish = _right(name, (pattern for rule in rules for pattern in rule.publish))
     subscribe = _right(name, (pattern for rule in rules for pattern in rule.subscribe))
     return publish, subscribe
@@ -61,4 +65,4 @@ def _rights(name: str, rules: Sequence[DeviceRule]) -> tuple[Right, Right]:
 
 def _right(name: str, patterns: Iterable[str]) -> Right:
     # Sorted, so that a new order is no change and ends no session.
-    return Right(tuple(sorted({each.replace(PLACEHOLDER, name) for each in patterns})))
+    return Right(tuple(sorted({pattern.replace(PLACEHOLDER, name) for pattern in patterns})))

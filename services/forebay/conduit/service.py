@@ -14,7 +14,7 @@ from forebay.api.v1alpha1 import ConduitNode
 from forebay.conduit.configuration import ConduitEnvironment, Selection, select
 from forebay.conduit.configured_peers import ConfiguredPeers
 from forebay.conduit.degradations import degradations, filling_subscriptions
-from forebay.conduit.devices import admitted_devices
+from forebay.conduit.devices import admitted_devices, missing_key_files
 from forebay.conduit.durable.formats import SubscriptionId
 from forebay.conduit.durable.recovery import Recovered, recover
 from forebay.conduit.node import ServiceNode
@@ -55,7 +55,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class ConduitNodeService(SpillingService[ConduitNode, Selection]):
-    """Runs one node of a ConduitNode."""
+    """The conduit service: runs one pod's node of a ConduitNode resource."""
 
     name = "conduitnode"
     kind = "ConduitNode"
@@ -77,7 +77,7 @@ class ConduitNodeService(SpillingService[ConduitNode, Selection]):
         )
         self._peers = ConfiguredPeers(self._clock)
         self.node: ServiceNode | None = None
-        """None until the first valid configuration."""
+        """The running node, or None until the first valid configuration."""
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
         """Register ConduitService with the gRPC server."""
@@ -118,6 +118,8 @@ class ConduitNodeService(SpillingService[ConduitNode, Selection]):
         self._applied, self._config = resource, config
         self.node.replicas = resource.spec.replicas
         ours += self._restart_violations(resource)
+        for missing in missing_key_files(resource, selection.document):
+            log.error("a list of device keys is missing, so its devices are locked out", problem=str(missing))
         try:
             # Not from `config`, which can be outdated: a revocation must not wait for another error to be fixed.
             self.node.admit(admitted_devices(resource, selection.document))
@@ -160,14 +162,17 @@ class ConduitNodeService(SpillingService[ConduitNode, Selection]):
                 )
 
     def quiesce(self) -> None:
-        """End all streams, so that clients attach again, here or elsewhere. Running queries finish first."""
+        """Begin the shutdown by ending all gRPC streams, so that clients reconnect to this or another pod.
+
+        Running queries finish first.
+        """
         if self._servicer.has_queries:
             self._tasks.spawn("last queries", self._finish_queries)
         else:
             self._end_streams()
 
     async def flush_streams(self, deadline: float) -> None:
-        """Wait briefly until the subscribers' queues are written."""
+        """At shutdown, wait briefly until subscribers have been sent their queued samples."""
         await self._servicer.flush_subscribers(deadline)
 
     async def _finish_queries(self) -> None:
@@ -180,7 +185,7 @@ class ConduitNodeService(SpillingService[ConduitNode, Selection]):
         self._servicer.end()
 
     async def drain(self) -> None:
-        """Close the sessions once peers have acknowledged the published samples."""
+        """Close the sessions, after waiting a limited time for peers to acknowledge the published samples."""
         if self.node:
             await self.node.close()
         elif self._spill.spill:
@@ -208,7 +213,9 @@ class ConduitNodeService(SpillingService[ConduitNode, Selection]):
         # A node that does not scout never contacts these addresses.
         if self.node is None or self._applied is None or not self._applied.spec.scouting.enabled:
             return []
-        return self._peers.degradations(self.node.runtime, self.node.absent_peers())
+        # Finding the absent peers takes a lookup for each publisher, and this check is periodic.
+        absent = self.node.absent_peers() if self.node.runtime.unreached else {}
+        return self._peers.degradations(self.node.runtime, absent)
 
 
 def _describe_owner(node: str, owner: str) -> str:

@@ -47,29 +47,35 @@ class ServiceGroupConfig:
     delays: Mapping[str, float] = field(default_factory=dict)
     """Start delays in seconds, by service name."""
     broker: DefaultBroker | None = None
-    """Runs instead of files."""
+    """The built-in Store configuration that `forebay up` runs if no manifest files are given, or else None."""
 
 
 class DelayedHost(Host):
-    """A host whose start can be delayed until a given time and held until it is released."""
+    """Runs one service, but can delay its start.
+
+    The service starts once the time `start_at` has passed and the event `released` is set.
+    """
 
     def __init__(self, service: Service, settings: HostSettings, document: ConfigDocument) -> None:
         super().__init__(service, settings, document)
         self.start_at = 0.0
         """Earliest start time, on the event loop's clock."""
         self.released = asyncio.Event()
-        """Cleared to hold the start beyond `start_at`."""
+        """An event that is set while the service is allowed to start.
+
+        Clearing it delays the start beyond `start_at`.
+        """
         self.released.set()
         self.started = asyncio.Event()
         self._newest = document
 
     @property
     def document(self) -> ConfigDocument:
-        """The configuration that it runs with, or will start with."""
+        """The configuration that the host runs with, or will start with."""
         return self.configuration.document if self.started.is_set() else self._newest
 
     async def start(self) -> None:
-        """Wait for the start time and the release, then start with the newest configuration."""
+        """Start the service with the newest configuration, once `start_at` has passed and `released` is set."""
         await asyncio.sleep(self.start_at - asyncio.get_running_loop().time())
         await self.released.wait()
         await super().start()
@@ -98,7 +104,7 @@ class ServiceGroup:
         """Set once every service that is not delayed has started."""
         self.manifests = manifests = read_manifests(config)
         self.risks = unchosen_defaults(manifests)
-        """The defaults that the manifests have not chosen, and that can lose or stop messages."""
+        """Warnings about default settings in the manifests that can lose messages or stop their delivery."""
         self.resources = {resource.identity: resource for resource in select(manifests)}
         warn_of_unused([config.hosting.directory(service) for service in service_resources(manifests)])
         document = build_document(manifests, next_revision(config.hosting.data))
@@ -128,18 +134,24 @@ class ServiceGroup:
             on_started()
 
     def hold_delayed(self, exempt: Identity) -> None:
-        """Hold all delayed services except `exempt` until `release` is called. Call this before `run`."""
+        """Block the start of the services that have a start delay, until `release` is called.
+
+        The service `exempt` is not blocked. Call this before `run`.
+        """
         for identity, host in self.hosts.items():
             if identity != exempt and identity[-1] in self._config.delays:
                 host.released.clear()
 
     def release(self) -> None:
-        """Allow the held services to start once their delays have passed."""
+        """Let the services that `hold_delayed` has blocked start once their delays have passed."""
         for host in self.hosts.values():
             host.released.set()
 
     async def reload(self) -> None:
-        """Read the files again and apply them. If they are invalid, log the errors and apply only revocations."""
+        """Read the manifest files again, and apply them to the running services.
+
+        If the files are invalid, log the errors and apply only the changes that revoke access.
+        """
         if self._config.broker:  # Its defaults must not replace what `forebay apply` has sent.
             log.warning("there are no files to reload, so the configuration is unchanged")
             return
@@ -160,7 +172,8 @@ class ServiceGroup:
             await host.reconfigure(document)
 
     async def _apply_revocations(self) -> None:
-        stated = await asyncio.to_thread(read_stated, self._config.files)
+        running = [host.document for host in self.hosts.values()]
+        stated = await asyncio.to_thread(read_stated, self._config.files, running)
         for identity, host in self.hosts.items():
             if not stated.manifests.get(identity):
                 log.error("access rules unchanged: the manifest is unreadable or repeated", resource="/".join(identity))
@@ -178,14 +191,17 @@ class ServiceGroup:
         identity = resource.metadata.namespace, resource.metadata.name
         # With TLS the host name is checked against the certificate, so it must stay as written.
         aliases = {} if hosting.tls else service_aliases(self.resources.values(), resource.metadata.namespace)
-        for each in filter(hosting.trusted_socket, self.resources.values()):
-            aliases[grpc_address(each)] = hosting.local_address(each)
+        for trusting in filter(hosting.trusted_socket, self.resources.values()):
+            aliases[grpc_address(trusting)] = hosting.local_address(trusting)
         environment = OutfeedEnvironment(self.managed_url, nntp_host, aliases=aliases)
         service = service_kind(resource).make(identity, hosting.directory(resource), environment, hosting.tls)
         return DelayedHost(service, hosting.settings(resource), document)
 
     def managed_url(self, spill: Spill) -> str:
-        """Return the URL of a managed Spill's server."""
+        """Return the Redis URL for a Spill with `spec.managed`.
+
+        That is the Redis server that the user has specified, or else the Spill's embedded Valkey server.
+        """
         return self._config.redis or self._valkeys.url(spill)
 
 
@@ -223,7 +239,7 @@ async def open_service_group(config: ServiceGroupConfig, select: ServiceSelector
 
 
 def log_risks(risks: Sequence[Risk]) -> None:
-    """Log a warning for each kind of risk."""
+    """Log a warning for each of the first few risks, and a count of the rest."""
     for warning in summarize(risks):
         log.warning(warning)
 

@@ -47,7 +47,7 @@ def test_comments_and_spaces_around_a_line_are_skipped():
         (f"kiln:{THIRD[1:]}", "key is invalid"),
         (f"kiln:{THIRD * 4}c", "key is invalid"),
         (f"kiln:{SHARED}", "have all rights"),
-        (f"kiln:{FIRST}", "also that of oven"),
+        (f"kiln:{FIRST}", "also that of an earlier device"),
         (f"oven:{THIRD}", "already has 2 keys"),
     ],
 )
@@ -55,9 +55,23 @@ def test_invalid_line_is_ignored_and_named_without_its_key(line, problem):
     found = keys_of(f"oven:{FIRST}\noven:{SECOND}\n{line}")
     assert list(found.rules) == [("oven", FIRST), ("oven", SECOND)]
     [warning] = map(str, found.warnings)
-    assert warning.startswith("spec.authentication.devices[0].keysFrom: 1 line is ignored, such as line 3: ")
+    assert warning.startswith("spec.authentication.devices[0].keysFrom: line 3 is ignored: ")
     assert problem in warning
     assert not re.search(r"(\w)\1{7}", warning)
+
+
+def test_every_problem_of_a_list_is_reported_and_a_shared_key_first():
+    found = keys_of("a\n" * 21 + f"b:short\nkiln:{SHARED}\nc:short\n")
+    assert [warning.description.partition(";")[0] for warning in found.warnings] == [
+        "line 23 is ignored: its key is in spec.authentication.keys, which have all rights",
+        f"lines {', '.join(map(str, range(1, 21)))} and 1 more are ignored: it has no colon",
+        "lines 22, 24 are ignored: its key is invalid",
+    ]
+
+
+def test_device_key_that_differs_from_a_shared_key_only_by_how_it_was_saved_is_ignored():
+    values = {"shared": f"\ufeff{SHARED}\r\n", "ovens": f"oven:{SHARED}"}
+    assert not read_device_keys(read(spec(OVENS)).resource.spec, lambda reference: values[reference.key]).rules
 
 
 def test_key_in_two_rules_has_both():

@@ -1,13 +1,16 @@
-"""Reads the Secrets of a service's resources, so that no resource combines a change with an outdated copy.
+"""Reads the Secrets that a service's resources refer to.
 
-Secrets are cached. A user that now names a new key, or a device that has moved to another password file, would lose
-its access until the cache caught up.
+Secrets are cached, but all Secrets of a resource are read again when its spec or any one of them changes. Otherwise,
+the operator could combine new and stale values. A user that refers to a new key, or a device that has moved to another
+password file, would then lose access until the cache was refreshed.
 """
 
 import asyncio
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
+from forebay.api.manifests import read_object
+from forebay.api.secrets import key_lists
 from forebay_operator.body import Body, Identity, identity_of
 from forebay_operator.configuration import referenced_secrets
 from forebay_operator.configuration.secrets import WITHOUT_SECRETS
@@ -16,36 +19,49 @@ from forebay_operator.reconcile.secrets.secret_cache import SecretCache, Texts
 
 
 class Reading(NamedTuple):
-    """The Secrets of one resource, as they were last used."""
+    """A snapshot of one resource's spec and of the Secrets that the spec refers to.
+
+    The next reconcile compares against it to detect changes.
+    """
 
     spec: Body
     names: frozenset[str]
     texts: Sequence[Texts | None] | None = None
-    """None if the spec is new."""
+    """The content of each Secret that the spec refers to, with None for a missing Secret.
+
+    The whole field is None until the Secrets have been read for this spec.
+    """
 
 
 class ReferencedSecrets:
-    """Reads all Secrets of a resource again when its spec or one of them has changed."""
+    """Reads the Secrets that resources refer to, through a cache.
+
+    If a resource's spec or any of its Secrets changes, all Secrets of that resource are read again.
+    """
 
     def __init__(self, secrets: SecretCache) -> None:
         self._secrets = secrets
         self._readings: dict[Identity, dict[Identity, Reading]] = {}
-        """By service, then by resource."""
+        """The last `Reading` of each resource, by service and then by resource."""
 
     async def texts(self, service: Identity, bodies: Sequence[Body], depth: Depth) -> dict[str, Texts]:
-        """Return the values of the Secrets that exist, by `namespace/name`."""
-        referring = [each for each in bodies if each["kind"] not in WITHOUT_SECRETS]
+        """Return the contents of the Secrets that the resources in `bodies` refer to, by `namespace/name`.
+
+        Missing Secrets are left out.
+        """
+        referring = [body for body in bodies if body["kind"] not in WITHOUT_SECRETS]
         # In a thread: parsing thousands of resources would block the event loop.
         readings = await asyncio.to_thread(_readings, referring, self._readings.get(service, {}))
-        names = frozenset[str]().union(*(each.names for each in readings.values()))
-        self._secrets.expire(service, (name for each in readings.values() if each.texts is None for name in each.names))
-        found = await self._secrets.texts(service, names, depth)
-        changed = (each for each in readings.values() if each.texts not in (None, _texts(each, found)))
-        if siblings := [name for each in changed if len(each.names) > 1 for name in each.names]:
+        names = frozenset[str]().union(*(reading.names for reading in readings.values()))
+        self._secrets.expire(service, (name for item in readings.values() if item.texts is None for name in item.names))
+        lists = key_lists(read_object(body, lenient=True).resource for body in referring if service[0] == "ConduitNode")
+        found = await self._secrets.texts(service, names, depth, lists)
+        changed = (item for item in readings.values() if item.texts not in (None, _texts(item, found)))
+        if siblings := [name for item in changed if len(item.names) > 1 for name in item.names]:
             self._secrets.expire(service, siblings)
-            found = await self._secrets.texts(service, names, Depth.RECONCILE)
+            found = await self._secrets.texts(service, names, Depth.RECONCILE, lists)
         self._readings[service] = {
-            identity: Reading(each.spec, each.names, _texts(each, found)) for identity, each in readings.items()
+            identity: Reading(item.spec, item.names, _texts(item, found)) for identity, item in readings.items()
         }
         return found
 

@@ -1,4 +1,7 @@
-"""Caches the Secrets that resources refer to. Each peer or user may have its own."""
+"""Caches the Secrets that resources refer to.
+
+There can be many, because every peer or user may have its own Secret.
+"""
 
 import asyncio
 from collections import defaultdict
@@ -9,49 +12,65 @@ from datetime import datetime
 from itertools import islice
 from typing import NamedTuple
 
+from forebay.api.secret_manifests import decode_key_list
 from forebay_operator.body import Identity
 from forebay_operator.configuration import secret_texts
 from forebay_operator.errors import ForbiddenError
 from forebay_operator.kube.secret_watch import SecretWatch
 from forebay_operator.queue import Depth
-from forebay_operator.reconcile.secret_store import SecretStore, resource_version
+from forebay_operator.reconcile.secret_store import SecretStore, resource_version, secret_bytes
 
 Texts = Mapping[str, str]
 CHECK_BATCH = 16
-"""Number of Secrets that a check asks for at a time, so that other requests do not queue behind a thousand."""
+"""Number of Secret versions that a check requests at a time, so that other requests do not queue behind thousands."""
 LARGE_BYTES = 16 << 10
-"""A larger Secret, such as a password file, is transferred again only if its version has changed."""
+"""Size in bytes above which a cached Secret, such as a password file, counts as large.
+
+A large Secret is fetched again only if its resourceVersion has changed.
+"""
 
 
 class Copy(NamedTuple):
-    """A Secret as it was last read. Both fields are empty for a missing one."""
+    """A cached copy of a Secret. All fields are empty if the Secret is missing."""
 
     version: str = ""
     texts: Texts | None = None
+    binary: Mapping[str, bytes] = {}
+    """The Secret's values that are not valid UTF-8, by key."""
 
     @property
     def is_large(self) -> bool:
-        """Whether it is worth a request to find out that it is unchanged."""
+        """Whether the Secret is larger than `LARGE_BYTES`.
+
+        A large Secret is fetched again only if its resourceVersion has changed.
+        """
         return self.texts is not None and sum(map(len, self.texts.values())) > LARGE_BYTES
 
 
 @dataclass
 class Cached:
-    """The Secrets of one resource, by `namespace/name`."""
+    """The cached Secrets of one resource, by `namespace/name`."""
 
     copies: dict[str, Copy] = field(default_factory=dict)
     expired: dict[str, datetime] = field(default_factory=dict)
-    """Those to read again, and since when."""
+    """The names of the cached Secrets that are stale and must be read again.
+
+    Each maps to the time at which it was marked as stale.
+    """
     edited_at: datetime | None = None
-    """When the latest edit or deletion among the copies was noticed."""
+    """The time at which the operator last noticed that one of these cached Secrets was edited or deleted."""
     is_checked: bool = False
-    """Whether a check has completed since the last verification."""
+    """Whether the cached Secrets were checked for changes since the last full reconcile (`Depth.VERIFY`).
+
+    `SecretCache.check` sets it after it has compared their resourceVersions.
+    """
 
 
 class SecretCache:
-    """Reads a Secret again only if its version has changed, or if it has been expired.
+    """A cache of Secrets that reads one again only if its version has changed or it was marked as expired.
 
-    The watch reports changes. Where it does not run, `check` finds them, and a missing Secret is always read again.
+    A Kubernetes watch normally reports the changes. In namespaces where no watch is running, the `check` method polls
+    for changes, and a Secret that was missing is looked up again each time.
     """
 
     def __init__(self, secrets: SecretStore, watch: SecretWatch, now: Callable[[], datetime]) -> None:
@@ -60,10 +79,14 @@ class SecretCache:
         self._now = now
         self._cached: defaultdict[Identity, Cached] = defaultdict(Cached)
 
-    async def texts(self, resource: Identity, names: Collection[str], depth: Depth) -> dict[str, Texts]:
-        """Return the values of the named Secrets that exist, by `namespace/name`.
+    async def texts(
+        self, resource: Identity, names: Collection[str], depth: Depth, lists: Iterable[tuple[str, str]] = ()
+    ) -> dict[str, Texts]:
+        """Return the values of the named Secrets by `namespace/name`, leaving out Secrets that do not exist.
 
-        Unchanged values are the same objects as before. At `Depth.VERIFY`, it runs a `check` unless a poll has.
+        For an unchanged Secret, the same Python object is returned as before. At `Depth.VERIFY`, the cached versions
+        are first compared with the cluster, unless a poll has already done that. `lists` has the Secret name and key of
+        each value that is a list of device keys. Unlike other values, those need not be valid UTF-8.
         """
         cached = self._cached[resource]
         if depth >= Depth.VERIFY:
@@ -72,7 +95,7 @@ class SecretCache:
             cached.is_checked = False
         copies = {name: cached.copies.get(name, Copy()) for name in names}
         due = [name for name in names if name in cached.expired or self._may_have_appeared(cached, name)]
-        # Both come before the reads, so that a change during them expires the result.
+        # Update the cache before the reads, so that a change during them expires the result.
         cached.copies = copies
         noticed = cached.expired
         cached.expired = {}
@@ -84,32 +107,41 @@ class SecretCache:
         cached.copies = copies | dict(zip(due, read, strict=True))
         edited = (name for name in due if copies[name].version not in ("", cached.copies[name].version))
         cached.edited_at = max((noticed[name] for name in edited if name in noticed), default=cached.edited_at)
-        return {name: copy.texts for name, copy in cached.copies.items() if copy.texts is not None}
+        found = {name: copy.texts for name, copy in cached.copies.items() if copy.texts is not None}
+        for name, key in lists:
+            if data := cached.copies[name].binary.get(key):
+                found[name] = {**found[name], key: decode_key_list(data)}
+        return found
 
     def edited_at(self, resource: Identity) -> datetime | None:
-        """Return when the latest edit or deletion that `texts` has returned was noticed."""
+        """Return when the operator last noticed that a Secret of this resource was edited or deleted, or None.
+
+        A change counts only after the `texts` method has read the changed Secret.
+        """
         return self._cached[resource].edited_at
 
     def take_change(self, namespace: str, name: str) -> list[Identity]:
-        """Expire the copies that a report of the watch outdates, and return the resources that have them."""
+        """Handle a watch event for a Secret: mark its outdated copies in the cache as stale.
+
+        Return the resources that use those copies. An empty `name` stands for all Secrets of the namespace.
+        """
         affected = []
         for resource, cached in self._cached.items():
             if name:
                 names = [name] if name in cached.copies else []
             else:
-                names = [each for each in cached.copies if not namespace or each.startswith(f"{namespace}/")]
-            # One without a version may be being read, and have existed until now.
-            if outdated := [
-                each for each in names if (cached.copies[each].version or None) != self._watch.version(each)
-            ]:
+                names = [key for key in cached.copies if not namespace or key.startswith(f"{namespace}/")]
+            # A copy without a version may be in the middle of a read, and its Secret may have existed until now.
+            if outdated := [key for key in names if (cached.copies[key].version or None) != self._watch.version(key)]:
                 self.expire(resource, outdated)
                 affected.append(resource)
         return affected
 
     async def check(self, resource: Identity, changed: Callable[[], None]) -> None:
-        """Expire a resource's unwatched Secrets that have another version, and call `changed` as soon as there is one.
+        """Poll the resourceVersions of a resource's cached Secrets that no watch covers.
 
-        This can run during a reconcile.
+        A changed Secret is marked as stale, and `changed` is called without waiting for the remaining Secrets. This can
+        run during a reconcile.
         """
         cached = self._cached.get(resource, Cached())
         rest = iter(self.unwatched(resource))
@@ -119,17 +151,20 @@ class SecretCache:
         cached.is_checked = True
 
     async def catch_up(self, resource: Identity, names: Collection[str]) -> bool:
-        """Expire those of the named Secrets that have another version, and return whether any of them is expired."""
+        """Check the named Secrets for changes, and mark the changed ones as stale in the cache.
+
+        Return whether any of the named Secrets is now stale.
+        """
         cached = self._cached[resource]
         await self._expire_outdated(resource, cached, names)
         return not cached.expired.keys().isdisjoint(names)
 
     def unwatched(self, resource: Identity) -> list[str]:
-        """Return the Secrets that a check asks for."""
+        """Return the names of a resource's cached Secrets that must be polled, because no watch covers them."""
         return [name for name in self._cached.get(resource, Cached()).copies if self._watch.version(name) is None]
 
     def expire(self, resource: Identity, names: Iterable[str]) -> None:
-        """Have `texts` read these Secrets again."""
+        """Mark the named Secrets of a resource as stale in the cache, so that they are read again on next use."""
         cached = self._cached[resource]
         cached.expired = dict.fromkeys(names, self._now()) | cached.expired
 
@@ -141,7 +176,10 @@ class SecretCache:
         return name not in cached.copies or (cached.copies[name].texts is None and self._watch.version(name) != "")
 
     async def _expire_outdated(self, resource: Identity, cached: Cached, names: Collection[str]) -> bool:
-        """Expire the Secrets that have another version, and return whether any was not expired before."""
+        """Mark the named Secrets as stale in the cache if their resourceVersion has changed.
+
+        Return whether any Secret was newly marked.
+        """
         versions = await asyncio.gather(*(self._version(resource, name) for name in names))
         different = {
             name
@@ -164,10 +202,15 @@ class SecretCache:
                 return known
             if found := await self._secrets.find(namespace, short):
                 texts = secret_texts(found)
-                return Copy(resource_version(found), known.texts if texts == known.texts else texts)
+                binary = {key: data for key, data in secret_bytes(found).items() if key not in texts}
+                return Copy(resource_version(found), known.texts if texts == known.texts else texts, binary)
         return Copy()
 
 
 def _missing_if_forbidden(resource: Identity, namespace: str) -> AbstractContextManager[None]:
-    """The administrator of another namespace must not be able to block a resource."""
+    """Return a context manager that treats a forbidden Secret in another namespace as missing.
+
+    It suppresses `ForbiddenError` unless `namespace` is the resource's own. Otherwise, the administrator of another
+    namespace could block the resource's reconcile by revoking the operator's access.
+    """
     return nullcontext() if namespace == resource[1] else suppress(ForbiddenError)

@@ -10,6 +10,7 @@ from forebay.cli.conduit.choices import CongestionChoice, KindChoice, ModeChoice
 from forebay.cli.durations import duration_option
 from forebay.cli.errors import InputError
 from forebay.cli.options import DEFAULT_CONDUIT, ConduitAddressOption, Output, OutputOption, TlsOption
+from forebay.cli.terminal import echo
 
 HELP = """Publish and subscribe to samples, and inspect peers and declarations.
 
@@ -256,6 +257,7 @@ def pub(
     options = PublishOptions(uri, reliable, conduit, congestion, deadline, switching, history, durable, wait)
     source = options.source(samples or [], file or [], lines=lines)
     _check_device(device, join, key)
+    _warn_without_join(device, join, key)
     if join:
         from forebay.cli.conduit.edge import edge_settings, publish_embedded
 
@@ -318,6 +320,7 @@ def sub(
     from forebay.cli.conduit.subscribe import SubscribeOptions, subscribe_by_service, subscribe_durable
 
     wanted = SubscribeOptions(pattern, limit, history, mode, slow, raw)
+    _warn_without_join(device, join, key)
     if durable:
         _run(subscribe_durable(wanted, durable, address, tls, output, embedded=bool(join)))
     elif join:
@@ -490,3 +493,9 @@ def _run(command: Coroutine[Any, Any, None]) -> None:
 def _check_device(device: str, join: list[str] | None, keys: list[str] | None) -> None:
     if device and not (join and keys):
         raise InputError("--device needs --join and --key", "Add them, or omit --device to call the service.")
+
+
+def _warn_without_join(device: str, join: list[str] | None, keys: list[str] | None) -> None:
+    if (device or keys) and not join:
+        option = "--device" if device else "--key"
+        echo(f"Warning: {option} is ignored without --join, so this command has the service's rights", err=True)

@@ -2,11 +2,14 @@
 
 import asyncio
 import re
+from codecs import BOM_UTF8
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from contextlib import asynccontextmanager, contextmanager
 from ipaddress import IPv4Address
 from math import inf
 
+from forebay.api.device_keys import DEVICE_KEY
+from forebay.api.text_file import UTF16_MARKS, decode_text
 from forebay.api.v1alpha1.conduitnode import DEVICE_NAME
 from forebay.cli.conduit.bridge import as_input_error, parse_key
 from forebay.cli.conduit.choices import CongestionChoice, ModeChoice
@@ -32,13 +35,37 @@ def edge_settings(listen: str, join: Sequence[str], keys: Sequence[str], device:
     if device:
         if not re.fullmatch(DEVICE_NAME, device):
             raise InputError(f"invalid --device {device!r}", "Use 1 to 16 letters, digits, '_' and '-'.")
-        # A device's key is text without spaces, and its file usually ends with a newline.
-        known = {number: key.strip() for number, key in known.items()}
+        known = {number: _device_key(key) for number, key in known.items()}
     return as_input_error(
         lambda: ConduitNodeSettings(
             f"udp/{listen}", group, peers=peers, peer_id=device.encode(), keys=known, wait_for_network=True
         )
     )
+
+
+def _device_key(content: bytes) -> bytes:
+    """Return the key from the content of a device's key file, without surrounding whitespace.
+
+    A device key is also accepted in the other text encodings that editors use.
+    """
+    text = decode_text(content, "replace").strip()
+    # `--device` also works with a shared key, which may be binary.
+    return text.encode() if DEVICE_KEY.fullmatch(text) else content.strip()
+
+
+def _joining_remedy(settings: ConduitNodeSettings) -> str:
+    """Return advice on which options to check if no conduit peer answers.
+
+    The advice covers the keys, because a node does not answer a peer whose key it rejects.
+    """
+    if not settings.keys:
+        return "Check --join, and add --key if the node has keys."
+    if settings.peer_id:
+        return "Check --join, and that the node lists the name in --device with the key in --key."
+    remedy = "Check --join and --key, and add --device if the key is a device's."
+    if any(key.endswith(b"\n") or key.startswith((BOM_UTF8, *UTF16_MARKS)) for key in settings.keys.values()):
+        remedy += " The key file has a final line break or a byte order mark, which counts as part of a shared key."
+    return remedy
 
 
 def _is_group(endpoint: str) -> bool:
@@ -65,7 +92,10 @@ def _edge_errors() -> Iterator[None]:
 async def _embedded_node(
     settings: ConduitNodeSettings, on_peer: Callable[[PeerEvent], object] | None = None
 ) -> AsyncIterator[Node]:
-    """Run a node. That of a device ends the block with `InputError` when a peer refuses one of its declarations."""
+    """Run an embedded node during the block.
+
+    If the node is a device and a peer refuses one of its declarations, the block ends with `InputError`.
+    """
     refusals: list[DeclarationEvent] = []
     interruption = asyncio.timeout(None)
     is_running = True
@@ -117,7 +147,7 @@ async def subscribe_embedded(options: SubscribeOptions, settings: ConduitNodeSet
 
 def _report_if_alone(node: Node) -> None:
     if not node.peers:
-        echo("(no peer is connected yet: check --join and --key)", err=True)
+        echo(f"(no peer is connected yet) {_joining_remedy(node.settings)}", err=True)
 
 
 async def publish_embedded(
@@ -161,17 +191,23 @@ async def _write_sample(publisher: Publisher, sample: bytes) -> PublishResult:
 
 
 async def _wait_for_subscriber(node: Node, publisher: Publisher, options: PublishOptions) -> None:
-    """Wait until the samples can be delivered. Raises `InputError` or `IncompleteError` on timeout."""
+    """Wait until the publisher has a subscriber that can receive its samples.
+
+    Raises `InputError` or `IncompleteError` on timeout.
+    """
 
     async def check() -> str:
         return publisher.obstacle(durable=options.durable)
 
     obstacle = await wait_for_subscribers(check, options.wait_seconds)
+    if not (publisher.matched or node.peers):
+        remedy = f"{_joining_remedy(node.settings)} On a slow network, increase --wait."
+        raise InputError(f"no peer was found within {options.wait_seconds:g} s", remedy)
     if not publisher.matched:
-        found = f"none of {len(node.peers)} peers subscribed to {options.uri}" if node.peers else "no peer was found"
+        found = f"none of {len(node.peers)} peers subscribed to {options.uri}"
         remedy = "Check --join, or increase --wait."
         if node.settings.peer_id:
-            remedy = "Check --join, and the key and the rights of the device, or increase --wait."
+            remedy = "Check --join and the rights of the device, or increase --wait."
         raise InputError(f"{found} within {options.wait_seconds:g} s", remedy)
     if obstacle:
         raise IncompleteError(f"nothing was published, because {obstacle}")

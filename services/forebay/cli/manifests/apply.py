@@ -34,7 +34,7 @@ _EFFECTS = {
 
 
 class ServiceResponse(NamedTuple):
-    """The actual or planned response of one service."""
+    """One service's address and its response to `forebay apply`. In a dry run, the response is a prediction."""
 
     address: str
     response: pb.ApplyResponse
@@ -57,6 +57,9 @@ async def apply_files(
     Raises `IncompleteError` if a resource was not applied, and `ServiceError` or `ManifestError`.
     """
     manifests = read_files(files, partial=mode.merge)
+    if mode.merge and manifests.warnings:  # Only the service knows whether a skipped value is a list of device keys.
+        lists = [value for address in addresses for value in (await get_status(address, tls)).key_lists]
+        manifests = read_files(files, partial=True, lists=lists)
     for warning in manifests.warnings:
         echo(f"Warning: {warning}", err=True)
     addresses = addresses or [grpc_address(service) for service in service_resources(manifests)]
@@ -83,14 +86,17 @@ async def apply_files(
 def prepare(
     manifests: Manifests, statuses: Sequence[pb.GetStatusResponse], data: Path, mode: ApplyMode
 ) -> ConfigDocument:
-    """Return the document to send, with UIDs and a revision. These are recorded in `data` if that exists."""
+    """Build the configuration document to send to the services, with resource UIDs and a new revision.
+
+    Unless this is a dry run, both are recorded in the directory `data` if it exists.
+    """
     current = max(status.revision for status in statuses)
     known = read_uids(data / UIDS_FILE) | known_uids(statuses)
     uids = {
-        resource_key(each): each.metadata.uid or known.get(resource_key(each)) or str(uuid4())
-        for each in manifests.resources
+        resource_key(resource): resource.metadata.uid or known.get(resource_key(resource)) or str(uuid4())
+        for resource in manifests.resources
     }
-    manifests = replace(manifests, resources=tuple(with_uid(each, uids) for each in manifests.resources))
+    manifests = replace(manifests, resources=tuple(with_uid(resource, uids) for resource in manifests.resources))
     revision = current + 1
     if not mode.dry_run and data.is_dir():
         manifests, revision = with_uids(manifests, data), next_revision(data, current)
@@ -98,7 +104,7 @@ def prepare(
         return build_document(manifests, revision)
     # All Secrets are sent, since resources that only the service knows may refer to them.
     secrets = {name: {key: Secret(value) for key, value in keys.items()} for name, keys in manifests.secrets.items()}
-    return ConfigDocument(revision, tuple(each.manifest() for each in manifests.resources), secrets)
+    return ConfigDocument(revision, tuple(resource.manifest() for resource in manifests.resources), secrets)
 
 
 async def get_status(address: str, tls: Path | None) -> pb.GetStatusResponse:
@@ -108,7 +114,10 @@ async def get_status(address: str, tls: Path | None) -> pb.GetStatusResponse:
 
 
 async def plan(address: str, tls: Path | None, document: ConfigDocument, mode: ApplyMode) -> ServiceResponse:
-    """Return the response that one service expects to give. Raises `CliError` if it does not support the mode."""
+    """Ask one service what a configuration document would change, without applying it.
+
+    Raises `CliError` if --merge or --dry-run was given and the service is too old to support it.
+    """
     async with ConfigClient.connect(address, tls) as client:
         try:
             planned = await client.plan(document, merge=mode.merge)
@@ -127,7 +136,7 @@ async def plan(address: str, tls: Path | None, document: ConfigDocument, mode: A
 
 
 async def send(address: str, tls: Path | None, document: ConfigDocument, mode: ApplyMode) -> pb.ApplyResponse:
-    """Apply a document to one service. Raises `AbortedError` if a concurrent update came first."""
+    """Apply a configuration document to one service. Raises `AbortedError` if another update came first."""
     async with ConfigClient.connect(address, tls) as client:
         response = await client.apply(document, merge=mode.merge)
     if response.ignored:
@@ -174,18 +183,21 @@ def print_responses(responses: Sequence[ServiceResponse], output: Output, *, dry
 
 
 def result_identity(message: pb.ResourceResult | pb.Change) -> Identity:
-    """Return the kind, namespace and name."""
+    """Return the kind, namespace and name of the resource that a result or a change refers to."""
     return message.kind, message.namespace, message.name
 
 
 def result_rows(responses: Sequence[ServiceResponse]) -> list[tuple[str, ...]]:
-    """Return one row for each resource. It counts as applied if every service applied it."""
+    """Return a table row for each resource in the services' responses to `forebay apply`.
+
+    A resource is shown as applied only if no service has refused it.
+    """
     results = [result for reply in responses for result in reply.response.results]
     changes = {result_identity(change): change for reply in responses for change in reply.changes}
     refused = {result_identity(result) for result in results if not result.applied}
     remarks: dict[Identity, list[str]] = {identity: [] for identity in (*map(result_identity, results), *changes)}
     for result in results:
-        remarks[result_identity(result)] += [f"{each.field}: {each.description}" for each in result.violations]
+        remarks[result_identity(result)] += [f"{error.field}: {error.description}" for error in result.violations]
         remarks[result_identity(result)] += result.warnings
     for identity, change in changes.items():
         if change.messages and change.action in _EFFECTS:

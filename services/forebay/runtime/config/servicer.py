@@ -6,6 +6,8 @@ from typing import TypeAlias
 
 from grpc.aio import ServicerContext
 
+from forebay.api.manifests import read_object
+from forebay.api.secrets import key_lists
 from forebay.pb.config.v1 import config_pb2 as pb
 from forebay.pb.config.v1.config_pb2_grpc import ConfigServiceServicer
 from forebay.runtime.config.applier import Configuration
@@ -33,7 +35,7 @@ class ConfigServicer(ConfigServiceServicer):
         if request.parts and request.document:
             raise invalid_document("parts", "cannot be combined with document")
         if request.parts:
-            sent = [(each.name, each.content) for each in request.parts]
+            sent = [(part.name, part.content) for part in request.parts]
             document = await asyncio.to_thread(self._parts.complete, request.revision, sent)
         else:
             document = await asyncio.to_thread(decode, request.revision, request.document)
@@ -71,24 +73,34 @@ class ConfigServicer(ConfigServiceServicer):
             response.results_are_changes = changes is not None
             response.resources.extend(map(result_message, results))
             response.outdated_resources.extend(map(result_message, outdated))
-            response.degradations.extend(pb.Degradation(**each._asdict()) for each in self._state.degradations())
-            response.warnings.extend(pb.Degradation(**each._asdict()) for each in self._state.warnings())
-            response.spill_backlogs.extend(pb.SpillBacklog(**each._asdict()) for each in self._state.spill_backlogs())
+            response.degradations.extend(pb.Degradation(**problem._asdict()) for problem in self._state.degradations())
+            response.warnings.extend(pb.Degradation(**warning._asdict()) for warning in self._state.warnings())
+            response.spill_backlogs.extend(
+                pb.SpillBacklog(**backlog._asdict()) for backlog in self._state.spill_backlogs()
+            )
             response.packable_bytes = self._state.packable_bytes()
+            manifests = self._configuration.document.manifests
+            nodes = (
+                read_object(node, lenient=True).resource for node in manifests if node.get("kind") == "ConduitNode"
+            )
+            response.key_lists.extend(sorted(map("/".join, key_lists(nodes))))
             if usage := self._state.spill_usage():
                 response.spill_usage.CopyFrom(pb.SpillUsage(**usage._asdict()))
         return response
 
 
 def reported_spill_usage(status: pb.GetStatusResponse) -> SpillUsage | None:
-    """Return the usage in a status; None if the service has no Spill, or is of a release that reports none."""
+    """Return the Redis memory usage from a service's status response.
+
+    Returns None if the service has no Spill, or if its release does not report the usage.
+    """
     if not status.HasField("spill_usage"):
         return None
     return SpillUsage(*(getattr(status.spill_usage, name) for name in SpillUsage._fields))
 
 
 def result_message(result: ResourceResult) -> pb.ResourceResult:
-    """Convert a result to its protobuf message."""
+    """Convert the result of applying one resource to its protobuf message."""
     return pb.ResourceResult(
         kind=result.kind,
         namespace=result.namespace,
@@ -96,6 +108,6 @@ def result_message(result: ResourceResult) -> pb.ResourceResult:
         uid=result.uid,
         generation=result.generation,
         applied=result.applied,
-        violations=[pb.FieldViolation(field=each.field, description=each.description) for each in result.violations],
+        violations=[pb.FieldViolation(field=error.field, description=error.description) for error in result.violations],
         warnings=result.warnings,
     )

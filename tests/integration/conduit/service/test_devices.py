@@ -6,6 +6,7 @@ from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
+from structlog.testing import capture_logs
 
 from forebay.cli.conduit.edge import edge_settings, publish_embedded, subscribe_embedded
 from forebay.cli.conduit.views import show_peers
@@ -13,9 +14,9 @@ from forebay.cli.errors import InputError
 from forebay.cli.options import Output
 from forebay.console.kinds.conduit import sessions
 from forebay.protocols.conduit.errors import UnknownPublisherError
-from integration.conduit.service.test_commands import PUB, SUB
 from support.common.eventually import eventually
 from support.common.ports import free_port
+from support.conduit.command_options import PUB, SUB
 from support.conduit.devices import SHARED, key_of, with_devices
 
 
@@ -52,6 +53,21 @@ async def test_devices_are_added_and_revoked_without_disturbing_the_others(plant
     assert (await sessions_of(plant)).keys() == {"kiln", "press"}
 
 
+@pytest.mark.quick
+async def test_device_keeps_its_session_when_its_rule_gains_a_pattern(plant, join):
+    oven = await join("oven")
+    commands = oven.subscribe("/**")
+    async with plant.client() as client, client.attach("test") as attachment:
+        await (await attachment.publisher("/commands/oven/set")).deliver([b"180"])
+        firmware = await attachment.publisher("/firmware/version")
+        before = await sessions_of(plant)
+        plant.spec["authentication"]["devices"][0]["subscribe"].append("/firmware/**")
+        await plant.applied()
+        await firmware.deliver([b"2"])
+    assert [(await anext(commands)).payloads for _ in range(2)] == [[b"180"], [b"2"]]
+    assert await sessions_of(plant) == before
+
+
 @pytest.mark.parametrize("error", ["shared key", "spec"])
 async def test_revocation_applies_beside_another_error(plant, join, error):
     await join("oven"), await join("kiln")
@@ -67,11 +83,19 @@ async def test_revocation_applies_beside_another_error(plant, join, error):
 async def test_missing_key_file_locks_out_its_devices_until_it_returns(plant, join):
     oven = await join("oven")
     del plant.keys["devices"]
-    assert "devices[0].keysFrom" in (await plant.apply())["ConduitNode/plant"].violations[0].field
+    with capture_logs() as logs:
+        assert "devices[0].keysFrom" in (await plant.apply())["ConduitNode/plant"].violations[0].field
+    assert any("locked out" in entry["event"] and "key devices" in entry["problem"] for entry in logs)
     assert await sessions_of(plant) == {}
     await oven.until(lambda: not oven.peers)
     await with_devices(plant, "oven").applied()
     await oven.until(lambda: oven.peers)
+
+
+@pytest.mark.quick
+async def test_status_names_the_key_lists_so_that_a_merge_can_decode_them(plant):
+    status = await plant.status()
+    assert [name.rpartition("/")[2] for name in status.key_lists] == ["devices"]
 
 
 async def test_device_connects_over_tcp(make_node, outside):
@@ -147,3 +171,10 @@ async def test_removed_publisher_does_not_deliver_as_the_next_one(plant, join, e
             await removed.deliver([b"900"])
         await allowed.deliver([b"180"])
         assert removed.number == allowed.number == number
+
+
+@pytest.mark.quick
+async def test_periodic_check_of_the_configured_peers_looks_up_no_publisher_if_none_is_unreached(plant, monkeypatch):
+    lookups = []
+    monkeypatch.setattr(plant.service.node, "absent_peers", lambda: lookups.append(None) or {})
+    assert (plant.service._unreachable_peers(), lookups) == ([], [])

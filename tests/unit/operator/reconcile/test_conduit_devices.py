@@ -1,10 +1,13 @@
 """The key file of a ConduitNode's devices reaches its pods, and a revocation in it never waits."""
 
+from base64 import b64encode
+
 import pytest
 
+from forebay.api.device_keys import parse_key_file
 from forebay_operator.kube.kinds import CONDUIT_NODE, SECRET, STATEFUL_SET
 from support.kube.operator_harness import OperatorHarness, resource
-from unit.operator.reconcile.test_apply_order import source, with_texts
+from support.kube.secret_objects import source, with_texts
 
 OVEN, KILN, PRESS = (f"{name}:{name * 8}\n" for name in ("oven", "kiln", "press"))
 
@@ -59,6 +62,26 @@ async def test_held_node_loses_a_removed_device_and_gains_none(harness, how):
     harness.apply(with_texts("ovens", keys=KILN + PRESS))
     await harness.settle()
     assert key_file(harness) == KILN
+
+
+def with_bytes(name, **values):
+    return with_texts(name) | {"data": {key: b64encode(value).decode() for key, value in values.items()}}
+
+
+@pytest.mark.parametrize("how", ["running", "paused", "invalid"])
+@pytest.mark.parametrize("encoding", ["utf-16", "cp1252"])
+async def test_key_file_saved_on_windows_revokes_only_what_it_omits(harness, how, encoding):
+    await hold(harness, how)
+    for text, names in ((OVEN + KILN, ["oven", "kiln"]), (KILN, ["kiln"])):
+        harness.apply(with_bytes("ovens", keys=f"# Süd\n{text}".replace("\n", "\r\n").encode(encoding)))
+        await harness.settle()
+        assert [line.name for line in parse_key_file(key_file(harness))[0]] == names
+
+
+async def test_shared_key_in_utf16_is_not_decoded(harness):
+    harness.apply(with_bytes("shared", key=("t" * 16).encode("utf-16")))
+    await harness.settle()
+    assert "news/shared" not in document(harness).secrets
 
 
 async def test_invalid_change_still_narrows_a_rule(harness):
