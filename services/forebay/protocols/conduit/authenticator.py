@@ -1,8 +1,8 @@
 """Signs outgoing and verifies incoming datagrams with keys that all peers share.
 
-A node with keys accepts only authenticated datagrams, so nobody without a key can open, renew or close a session. A
-datagram for one peer is bound to that peer's ID. To rotate a key, add the new one on all nodes, make all nodes sign
-with it, and then remove the old one.
+A node with keys accepts unsigned datagrams only from devices that are listed by their source address. Nobody else can
+open, renew or close a session without a key. A datagram for one peer is bound to that peer's ID. To rotate a key, add
+the new one on all nodes, make all nodes sign with it, and then remove the old one.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, field
 from functools import partial
+from hashlib import blake2b
 from threading import Lock
 from typing import TYPE_CHECKING
 
@@ -32,6 +33,12 @@ MICROSECONDS = 1_000_000
 MAX_KEYS = 16
 MIN_SENDERS = 1024
 SENDERS_PER_PEER = 4
+TAG_SIZE = 3
+"""Number of bytes at the start of a stream ID that are a hash of the sender's peer ID.
+
+The stream ID is the 8-byte field that identifies the sender in a signed datagram's header. Its other bytes are chosen
+at random.
+"""
 
 
 @dataclass(frozen=True)
@@ -47,7 +54,10 @@ class Authentication:
     tolerance: float = 30.0
     """Maximum clock skew plus network delay, in seconds."""
     max_senders: int = MIN_SENDERS
-    """Maximum senders tracked for replay detection. Each restart within the tolerance counts as another."""
+    """Maximum number of senders whose recent timestamps are remembered to detect replayed datagrams.
+
+    A peer that restarts counts as a new sender. Its old entry also counts until it is older than `tolerance`.
+    """
 
     def __post_init__(self) -> None:
         check_keys(self.keys, self.key_id)
@@ -58,14 +68,27 @@ class Authentication:
 
 
 def max_senders(max_peers: int) -> int:
-    """Return a value for `Authentication.max_senders` with which every peer can connect and restart."""
+    """Return how many senders replay detection must track on a node with up to `max_peers` peers.
+
+    The result, a value for `Authentication.max_senders`, allows for restarts, because a restarted peer counts as a new
+    sender.
+    """
     return min(max(MIN_SENDERS, SENDERS_PER_PEER * max_peers), 1 << 20)
+
+
+def sender_tag(peer_id: bytes) -> bytes:
+    """Return a short hash of a peer ID.
+
+    The header of each datagram that the peer signs contains this hash, so that the receiver can look up which device's
+    key to verify it with.
+    """
+    return blake2b(peer_id, digest_size=TAG_SIZE).digest()
 
 
 def check_keys(keys: Mapping[int, bytes], key_id: int) -> None:
     """Raise `SettingError` unless all keys are valid and `key_id` is one of them."""
-    for each, key in keys.items():
-        check_key(each, key)
+    for number, key in keys.items():
+        check_key(number, key)
     if len(keys) > MAX_KEYS:
         raise SettingError(f"{len(keys)} keys are configured: at most {MAX_KEYS} are allowed")
     if key_id not in keys:
@@ -77,15 +100,21 @@ class Authenticator:
 
     def __init__(self, settings: Authentication, own_id: bytes, random: Random) -> None:
         self.refused: Counter[str] = Counter()
-        """Rejected datagrams by reason, excluding this node's own that multicast loops back."""
+        """Number of datagrams that failed authentication, by reason.
+
+        This node's own datagrams are not counted when multicast loops them back.
+        """
         self._clock = settings.wall_clock
         self._lock = Lock()
-        stream = random.randbytes(STREAM_SIZE)
+        stream = sender_tag(own_id) + random.randbytes(STREAM_SIZE)[TAG_SIZE:]
         self._signer = DatagramSigner(settings.key_id, settings.keys[settings.key_id], stream)
         tolerance = int(settings.tolerance * MICROSECONDS)
         self._verifier = DatagramVerifier(dict(settings.keys), own_id, stream, tolerance, settings.max_senders)
         self.new_verifier: Callable[[int], DatagramVerifier] = partial(DatagramVerifier, {}, own_id, stream, tolerance)
-        """Returns a verifier for `verify_with`, which tracks the given number of streams."""
+        """A function that creates the replay detection state for one device, to be passed to `verify_with`.
+
+        Its argument is how many of the sender's stream IDs to remember.
+        """
 
     def sign(self, datagram: bytes, receiver: bytes) -> bytes:
         """Sign a datagram for the peer with ID `receiver`, or for any peer if that is empty."""
@@ -94,7 +123,10 @@ class Authenticator:
             return self._signer.sign(datagram, receiver, now)
 
     def verify(self, datagram: bytes) -> bytes | Rejection:
-        """Return the inner datagram, or the reason for rejecting it."""
+        """Check a signed datagram, and return its content without the authentication header.
+
+        If the check fails, return the reason.
+        """
         now = self._now()
         with self._lock:
             opened = self._verifier.verify(datagram, now)
@@ -103,13 +135,17 @@ class Authenticator:
         return opened
 
     def sign_with(self, key_id: int, key: bytes, datagram: bytes, receiver: bytes) -> bytes:
-        """Like `sign`, with a device's key."""
+        """Sign a datagram for the peer with ID `receiver`, using a device's key."""
         now = self._now()
         with self._lock:
             return self._signer.sign(datagram, receiver, now, key_id, key)
 
     def verify_with(self, verifier: DatagramVerifier, key: bytes, datagram: bytes) -> bytes | Rejection | None:
-        """Like `verify`, with a device's key and replay state. Return None if another key has signed the datagram."""
+        """Check a datagram against one device's key, and return its content or the reason for rejecting it.
+
+        `verifier` remembers the device's earlier datagrams, to detect replays. Return None if the datagram was not
+        signed with `key`.
+        """
         now = self._now()
         with self._lock:
             opened = verifier.verify(datagram, now, key)

@@ -1,4 +1,7 @@
-"""The sans-I/O node: it takes datagrams and the current time, and produces datagrams to send."""
+"""The protocol logic of a node, without any I/O.
+
+The caller passes in received datagrams and the current time, and gets back the datagrams to send.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +51,7 @@ if TYPE_CHECKING:
 
 
 MAX_OFFLOADED = 16384
-"""Maximum replies waiting for housekeeping. Beyond it the oldest are dropped, like network loss."""
+"""Maximum number of replies queued for the housekeeping thread. Beyond it, the oldest are dropped like lost packets."""
 
 
 class Node:
@@ -94,7 +97,7 @@ class Node:
 
     @property
     def wake_at(self) -> float:
-        """Time at which `housekeep` next has work."""
+        """The time of the node's next timer, at which the caller must call `housekeep`."""
         if self._woken:
             return -inf
         due = min(self._sessions_due, self._declarations_due, self.sessions.problems.due(), self._silence.due)
@@ -105,15 +108,18 @@ class Node:
         """Whether every reliable sample written so far has been acknowledged or reported as lost."""
         busy = self.transmission.busy()
         return not self._publisher_manager.holding and not any(
-            each.blocked or each.conduit.window.unacknowledged for each in busy
+            writer.blocked or writer.conduit.window.unacknowledged for writer in busy
         )
 
     def receive(self, datagram: bytes | memoryview, source: Hashable, now: float) -> list[AddressedDatagram]:
         """Process a datagram and return the replies to send."""
-        return [each for replies in self.receive_all([(bytes(datagram), source)], now) for each in replies]
+        return [reply for replies in self.receive_all([(bytes(datagram), source)], now) for reply in replies]
 
     def receive_all(self, datagrams: Sequence[tuple[bytes, Hashable]], now: float) -> Iterator[list[AddressedDatagram]]:
-        """Process datagrams, each with its source, and yield the replies to send. This costs less than `receive`."""
+        """Process a batch of (datagram, source address) pairs, and yield the replies to send.
+
+        This is faster than calling `receive` for each datagram.
+        """
         for replies in filter(None, self.datagram_receiver.receive(datagrams, now)):
             if self.settings.offload_replies:
                 self._offloaded += replies
@@ -151,14 +157,18 @@ class Node:
         return self.wake_at
 
     def notify_capacity(self) -> bool:
-        """Notify the listener of spilling publishers that have space again, and return whether there were any.
+        """Call the listener for each publisher that has spilled samples and can now send again.
 
-        It is notified once each time the window was full. Call this on the writing thread. Housekeeping does that too.
+        Return whether there was any such publisher. Each is reported once after every time that its transmit window was
+        full. Call this on the thread that writes samples. `housekeep` also calls it.
         """
         return self._publisher_manager.notify_capacity()
 
     def report_losses(self) -> None:
-        """Pass the losses that are not reported yet to the listener. Housekeeping does that too."""
+        """Notify the listener of the failed deliveries and discarded samples that are not reported yet.
+
+        `housekeep` also calls this method.
+        """
         while self.transmission.losses:
             self._listener.delivery_failed(self.transmission.losses.popleft())
         self._publisher_manager.report_discards()
@@ -171,18 +181,22 @@ class Node:
         return outbox
 
     def publish(self, settings: PublisherSettings, now: float, *, named: bool = True) -> int:
-        """Declare a publisher and return its number. Raises `UnknownPeerError` if the conduit does not exist.
+        """Declare a publisher and return its number. Raises `UnknownPeerError` if its channel does not exist.
 
-        Pass `named=False` if the resource ID is not settled. Writes then wait until `name` is called.
+        Pass `named=False` if the peers have not yet agreed on the numeric ID of the publisher's URI. The publisher's
+        writes then wait until the caller supplies that ID with the method `name`.
         """
         return self._publisher_manager.publish(settings, now, named=named)
 
     def name(self, publisher: int, rid: int, now: float) -> None:
-        """Set a publisher's settled resource ID. Raises `UnknownPublisherError`."""
+        """Set a publisher's resource ID once the peers have agreed on it. Raises `UnknownPublisherError`."""
         self._publisher_manager.name(publisher, rid, now)
 
     def unpublish(self, publisher: int, now: float) -> None:
-        """Remove a publisher and drop the writes waiting for its route. Raises `UnknownPublisherError`."""
+        """Remove a publisher. Raises `UnknownPublisherError`.
+
+        Writes that were queued because the publisher could not send yet are dropped.
+        """
         self._publisher_manager.unpublish(publisher, now)
 
     def publisher(self, number: int) -> Publisher:
@@ -208,11 +222,14 @@ class Node:
         return self._publisher_manager.write_uri(uri, samples, now, conduit, reliable=reliable)
 
     def unspill(self, publisher: int, samples: Sequence[bytes], now: float) -> int:
-        """Write spilled samples and return how many were consumed. The caller keeps the rest."""
+        """Send samples that the caller has read back from a publisher's spill (overflow) queue.
+
+        Return how many of them, from the first, the node has taken. The caller must keep the others in the queue.
+        """
         return self._publisher_manager.unspill(publisher, samples, now)
 
     def check_size(self, publisher: int, samples: Sequence[bytes]) -> None:
-        """Raise `SampleTooLargeError` if writing the samples would."""
+        """Raise `SampleTooLargeError` if any of the samples is too large to be written."""
         self._publisher_manager.check_size(self.publisher(publisher), samples)
 
     def write_capacity(self, publisher: int, now: float) -> WriteCapacity:
@@ -220,22 +237,35 @@ class Node:
         return self._publisher_manager.write_capacity(publisher, now)
 
     def lag(self, publisher: int) -> Obstacle | None:
-        """Return what a publisher that always waits should pause for, so that it does not overrun a nearby peer."""
+        """Return an object to wait on if a publisher is too far ahead of a nearby peer, or else None.
+
+        A peer is nearby if its round-trip time is short. This applies only to publishers that block when the transmit
+        window is full.
+        """
         return self._publisher_manager.lag(publisher)
 
     def receipt(self, publisher: int, position: int | None = None) -> Receipt:
-        """Return a receipt for everything that a publisher has written so far. Raises `UnknownPublisherError`.
+        """Return a `Receipt` that tells when all that a publisher has written so far is acknowledged.
 
-        For the samples from `position`, it also waits for the peers that have stopped subscribing.
+        If `position` is given, the receipt also waits for peers that have since unsubscribed, if they were sent samples
+        from that index onward. Raises `UnknownPublisherError`.
         """
         return self._publisher_manager.receipt(publisher, position)
 
     def outcome(self, publisher: int, position: int, *, skip_suspended: bool) -> AttemptOutcome:
-        """Return the outcome of the samples from `position`, once their receipt has no `connected_obstacle`."""
+        """Return how many of a publisher's samples, starting at the index `position`, count as delivered.
+
+        Call this after all connected peers have acknowledged those samples.
+        """
         return self._publisher_manager.outcome(publisher, position, skip_suspended=skip_suspended)
 
     def end_skipped_sessions(self, publisher: int) -> None:
-        """End the suspended sessions that a publisher can do without, if it has a connected subscriber."""
+        """End the sessions of a publisher's unreachable subscribers, so that they do not block the others.
+
+        This affects only suspended sessions, and does nothing unless the publisher also has a local or connected
+        subscriber. A peer with a durable subscription keeps its session, unless a connected node has a durable
+        subscription with the same pattern.
+        """
         targets = self.declarations.own.targets(self.publisher(publisher).settings.rid)
         peers = [self.declarations.remotes[index].peer for index in targets.peers]
         if targets.own or any(peer.connected for peer in peers):
@@ -244,7 +274,11 @@ class Node:
             self.wake()
 
     def held_writes(self) -> list[Write]:
-        """Return the writes that are waiting for their publisher's route, and so are on no conduit yet."""
+        """Return the writes that are queued because their publisher cannot send yet.
+
+        For example, the peers may not have agreed on its resource ID. These writes have not entered any transmit
+        window.
+        """
         return self._publisher_manager.held_writes()
 
     def undelivered(self, rid: int) -> int:
@@ -252,7 +286,10 @@ class Node:
         return self._publisher_manager.loopback.undelivered(rid)
 
     def local_obstacle(self, rid: int) -> Obstacle | None:
-        """Return what to wait for while local samples of a resource are waiting for local subscribers."""
+        """Return an object to wait on until local subscribers accept the queued samples of a resource.
+
+        Return None if no such sample is queued.
+        """
         return self._publisher_manager.loopback.obstacle(rid)
 
     def deliver_locally(self, now: float) -> None:
@@ -269,7 +306,7 @@ class Node:
         self._publisher_manager.spill_ended(publisher)
 
     def flush(self, now: float) -> None:
-        """Send all open datagrams without waiting for the latency budget."""
+        """Send all partly filled datagrams now, without waiting for further samples to fill them."""
         for writer in self.transmission.busy():
             writer.conduit.flush()
             self._collect(writer, now)
@@ -292,19 +329,24 @@ class Node:
         self.subscriber_manager.unsubscribe(subscription, now)
 
     def seek(self, addresses: Sequence[Hashable]) -> None:
-        """Replace the addresses that are scouted by unicast."""
+        """Replace the addresses to which discovery messages are sent by unicast."""
         self._housekeeper.seek(addresses)
         self.wake()
 
     def restart_scouting(self) -> None:
-        """Scout as after a start, because earlier SCOUTs may not have left the machine."""
+        """Start sending discovery messages to peers again.
+
+        Call this when the network has become usable, because earlier discovery messages may never have left the
+        machine.
+        """
         self._housekeeper.restart_scouting()
         self.wake()
 
     def close_session(self, reason: str, *, peer_id: bytes | None = None, address: Hashable = None) -> None:
         """Close the session with the peer that has this ID or address. Raises `UnknownPeerError`.
 
-        With an ID, this also stops waiting for the peer's absent durable subscriptions, and then needs no session.
+        With `peer_id`, the node also forgets the durable subscriptions of that peer's ended sessions, so that
+        publishers stop waiting for them. If it had any, no error is raised even if the peer has no session now.
         """
         was_awaited = peer_id is not None and self.declarations.routing.forget_absent(peer_id)
         try:
@@ -326,9 +368,10 @@ class Node:
         self.authenticator.rotate(keys, key_id)
 
     def admit(self, devices: Sequence[Device]) -> None:
-        """Replace the devices, and end the sessions of those that are removed or changed. Raises `SettingError`.
+        """Replace the list of devices that may connect to this node. Raises `SettingError`.
 
-        Call `housekeep` next, which removes those sessions.
+        The session of a device ends if the device is no longer listed or has lost a permission. Call `housekeep`
+        afterward to clean up those sessions.
         """
         receiver = self.datagram_receiver
         if receiver.gate is None:
@@ -337,18 +380,21 @@ class Node:
             if self.authenticator is None or self.settings.group is not None:
                 raise SettingError("devices need a node that was started with keys and without multicast: restart it")
             receiver.gate = Gate(self.sessions, self.authenticator, self.wake)
-        receiver.gate.replace(devices)
+        receiver.gate.replace(devices, self.declarations.widen)
         if not devices:
             receiver.gate = None
             self.sessions.sender = None
 
     def acknowledge_all(self, now: float) -> None:
-        """Acknowledge everything delivered so far. Before `shutdown`, this spares the senders a false loss report."""
+        """Queue an acknowledgement to each peer for all samples received so far.
+
+        Calling this before `shutdown` keeps the senders from reporting those samples as lost.
+        """
         for peer in self.sessions.peers:
             self._outbox += self._dispatch.answers(peer, self.reception.acknowledge_all(peer, now), now)
 
     def release(self, hold: Hold, now: float) -> None:
-        """End a hold that a subscriber took in `reception.holds`, and send the acknowledgements that waited for it."""
+        """Record that a subscriber has stored its samples, and send the acknowledgements that waited for that."""
         for peer, answer in self.reception.holds.release(hold):
             if peer.connected:
                 self._outbox += self._dispatch.answers(peer, [answer], now)
@@ -360,13 +406,18 @@ class Node:
         self.wake()
 
     def admits(self, guard: Guard) -> bool:
-        """Return whether one sample for each entry of a guard fits into the windows at the same time."""
+        """Return whether there is transmit window space for the samples that a subscriber will publish.
+
+        A subscriber's handler can declare in advance what it will publish. `guard` is that list, as pairs of publisher
+        number and payload size.
+        """
         return self._publisher_manager.admits(guard)
 
     def send(self, peer: Peer, messages: Sequence[Unnumbered], now: float) -> None:
-        """Send messages of the declaration layer on a peer's unicast conduit.
+        """Send messages such as declarations and queries on the channel that leads only to this peer.
 
-        Oversized messages are dropped and counted. A peer with too many unacknowledged messages loses its session.
+        Messages that are too large are dropped and counted. If too many earlier messages are still waiting for the
+        peer, its session is ended.
         """
         writer = self.transmission.find(-peer.index - 1)
         if writer is None:
@@ -390,12 +441,19 @@ class Node:
             writer.check(MESSAGE_ENCODER, [message])
 
     def has_room(self, peer: Peer) -> bool:
-        """Return whether no message to the peer is waiting for window space. Waiting samples do not count."""
+        """Return whether another control message, such as a declaration, can be sent to a peer now.
+
+        The result is False while an earlier control message waits for space in the transmit window. Samples that wait
+        for space are ignored.
+        """
         writer = self.transmission.find(-peer.index - 1)
         return writer is not None and not writer.messages_waiting
 
     def mark(self, peer: Peer, now: float, *, unicast: bool = False) -> Barrier:
-        """Flush the conduits to a peer, or only the unicast one, and return a barrier behind what they carry."""
+        """Send all data that is queued for a peer, and return an object that tells when it is acknowledged.
+
+        With `unicast`, this covers only the channel that leads to this peer alone.
+        """
         writers = self.transmission.to(peer)[-1 if unicast else 0 :]
         for writer in writers:
             writer.conduit.flush()
@@ -403,7 +461,7 @@ class Node:
         return Barrier(writers, peer.index)
 
     def agreement(self, peer: Peer) -> Extras:
-        """Return the extras negotiated with a peer."""
+        """Return the protocol extensions negotiated with a peer."""
         return peer.extras
 
     def emit(self, event: DeclarationEvent) -> None:

@@ -35,7 +35,11 @@ if TYPE_CHECKING:
 
 
 class _Subscriber:
-    """An application's subscriber. `number` is its number in the node, or None if its resource was refused."""
+    """The state of a subscriber that the application has declared.
+
+    `number` identifies the underlying subscription in the `Node`. It is None if the peers have refused the definition
+    of the subscribed resource.
+    """
 
     __slots__ = ("definition", "handle", "number", "rid")
 
@@ -57,17 +61,20 @@ class Participant:
     def __init__(self, node: Node) -> None:
         self.node = node
         self.prepare: Callable[[], None] = lambda: None
-        """Called before a write or the removal of a publisher, which must not overtake samples gathered outside."""
+        """A hook that is called before each write and before a publisher is removed.
+
+        An application that batches samples uses it to write them first, so that they keep their order.
+        """
         self._declarations = node.declarations
         self._defined_for: dict[int, Definition] = {}
-        """Automatic definitions, by publisher number."""
+        """The resource definitions that were made automatically for publishers, by publisher number."""
         self._subscribers: Slots[_Subscriber] = Slots()
         self._queryables: Slots[Queryable] = Slots()
 
     def declare_resource(
         self, uri: str, now: float, *, rid: int | None = None, qos: DeclaredQos = UNSPECIFIED_QOS, unicast: bool = False
     ) -> Definition:
-        """Define a resource. The result's `status` is set once all peers have replied.
+        """Define a resource. The result's `status` is set once the peers have accepted it, or it has failed.
 
         If `rid` is None, the node chooses the ID. `unicast` allows at most one subscriber. Raises `InvalidUriError`.
         """
@@ -89,7 +96,7 @@ class Participant:
         return sid
 
     def declare_binding(self, old: int, now: float, *, globally: bool = False) -> int:
-        """Declare and return an additional ID for the URI of `old`. Raises `UnknownDeclarationError`."""
+        """Declare and return an additional ID for the URI that the ID `old` has. Raises `UnknownDeclarationError`."""
         with self._declarations.lock:
             sid = self._declarations.own.bind(old, globally=globally)
         self._declarations.actions.run(now)
@@ -113,10 +120,11 @@ class Participant:
         deadline: float = inf,
         history: int = 0,
     ) -> int:
-        """Declare a publisher of an ID or URI and return its number. It is removed if its resource is refused.
+        """Declare a publisher for a resource ID or a URI, and return the publisher's number.
 
-        If `reliable` is None, the resource's definition decides. For the other options, see `PublisherSettings`. Raises
-        `InvalidUriError`, `UnknownPeerError`.
+        For a URI, the node first agrees on an ID with its peers. If they refuse it, the publisher is removed again. If
+        `reliable` is None, the reliability declared for the resource applies. For the other options, see
+        `PublisherSettings`. Raises `InvalidUriError`, `UnknownPeerError`.
         """
         definition = self._resource(resource, now)
         rid = definition.rid if definition else int(resource)
@@ -149,10 +157,10 @@ class Participant:
         guard: Guard = (),
         history: int = 0,
     ) -> int:
-        """Declare a subscriber of an ID, URI or pattern and return its number.
+        """Declare a subscriber to a resource ID, URI or pattern, and return its number.
 
-        `guard` lists pairs of publisher and payload size; the handler runs only when all of those writes would fit.
-        Raises `InvalidUriError`, `SettingError`.
+        `guard` lists the writes that `handler` will make, as pairs of publisher number and payload size. The handler is
+        called only when all of them would fit into the transmit windows. Raises `InvalidUriError`, `SettingError`.
         """
         definition, subscriber_manager = self._resource(resource, now), self.node.subscriber_manager
         found = self._subscribers.add(lambda handle: _Subscriber(handle, definition))
@@ -178,10 +186,11 @@ class Participant:
             self.forget_resource(found.definition.number, now)
 
     def declare_queryable(self, uri: str, answer: Callable[[IncomingQuery], Iterable[tuple[str, bytes]] | None]) -> int:
-        """Register a query handler for a URI or pattern and return its number.
+        """Register `answer` as the handler of queries for a URI or pattern, and return the handler's number.
 
-        `answer` may return None and call `answer_later` or `fail_query`. If it raises, the query fails. Raises
-        `InvalidUriError`.
+        The handler returns its replies as pairs of URI and payload. To reply later, it returns None, and the
+        application then calls `answer_later` or `fail_query`. If the handler raises an exception, the query fails.
+        Raises `InvalidUriError`.
         """
         check_uri(uri, self.node.settings.max_uri)
         queryable = self._queryables.add(lambda number: Queryable(number, uri, answer))
@@ -194,7 +203,10 @@ class Participant:
         self._declarations.actions.run(now)
 
     def fail_query(self, asked: IncomingQuery, now: float) -> None:
-        """Give up deferred replies. The requester finds this node in `unanswered`."""
+        """Tell a peer that its query cannot be answered, after the local handler had promised a later reply.
+
+        The peer then lists this node among those that did not answer.
+        """
         self._declarations.queries.fail(asked)
         self._declarations.actions.run(now)
 
@@ -242,24 +254,24 @@ class Participant:
         is_optional = skipped and all(map(targets.may_skip, targets.skipped))
         suspended_peer = targets.skipped[0].peer_id if is_optional else b""
         matched = targets.matched or targets.catching_up
-        return Audience(matched, targets.durable, absent_peer, skipped, suspended_peer=suspended_peer)
+        return Audience(matched, bool(targets.durable), absent_peer, skipped, suspended_peer=suspended_peer)
 
     def write(self, publisher: int, samples: Sequence[bytes], now: float) -> Write:
-        """Write samples: see `Node.write`."""
+        """Publish samples through the publisher with this number. `Node.write` lists the possible errors."""
         self.prepare()
         return self.node.write(publisher, samples, now)
 
     def write_uri(
         self, uri: str, samples: Sequence[bytes], now: float, *, conduit: int = 0, reliable: bool = True
     ) -> Write:
-        """Write samples by URI: see `Node.write_uri`."""
+        """Publish samples under a URI, without declaring a publisher. `Node.write_uri` lists the possible errors."""
         self.prepare()
         return self.node.write_uri(uri, samples, now, conduit=conduit, reliable=reliable)
 
     def query(
         self, uri: str, payload: bytes, now: float, on_reply: Callable[[QueryReply], None], *, deadline: float = 10.0
     ) -> int:
-        """Send a query to all peers and return its number. `deadline` is in seconds from now.
+        """Send a query to the connected peers and return its number. `deadline` is in seconds from now.
 
         Raises `InvalidUriError`, `TooManyQueriesError`, `NotAgreedError` if no peer supports queries, and
         `SampleTooLargeError` if the query is too large for a peer.
@@ -282,7 +294,7 @@ class Participant:
         pull = Pull(0, False, False, 0, found.rid, limit)
         with self._declarations.lock:
             agreed = [
-                self._declarations.actions.agrees(each.peer, pull) for each in self._declarations.remotes.values()
+                self._declarations.actions.agrees(remote.peer, pull) for remote in self._declarations.remotes.values()
             ]
         if agreed and not any(agreed):
             raise NotAgreedError("Pull", "queries")
@@ -313,7 +325,10 @@ class Participant:
         self._declarations.actions.run(now)
 
     def _settle(self, subscriber: _Subscriber, definition: Definition, now: float) -> None:
-        """Activate or remove a subscriber after its resource was defined or refused."""
+        """Finish declaring a subscriber, after the peers have answered the proposed numeric ID for its URI.
+
+        If they accepted the ID, announce the subscriber to them. If they refused it, remove the subscriber.
+        """
         if self._subscribers.get(subscriber.handle) is not subscriber or subscriber.number is None:
             return
         subscriber.rid = definition.rid
@@ -341,7 +356,7 @@ class Participant:
         return definition
 
     def _when_settled(self, definition: Definition, action: Callable[[float], None]) -> None:
-        """Run `action` when a pending definition is settled. Do nothing if it is already settled."""
+        """Run `action` when the peers have accepted or refused a definition. Do nothing if they already have."""
         if definition.status is None:
             self._declarations.own.waiting.setdefault(definition, []).append(action)
 

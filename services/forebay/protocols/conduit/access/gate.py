@@ -1,7 +1,10 @@
-"""Binds each session to one identity, so that nobody can use, move or end the session of another.
+"""Binds each session to one authenticated sender, so that no other sender can use, move or end it.
 
-An address and a peer ID each belong to the session that has them. A sender gets them from that session only if it has
-a stronger proof of its identity, or if it is the same device with another key.
+A session owns its network address and its peer ID. Until the session expires, another sender can take over that address
+or ID, which ends the session, in two cases:
+
+- It has stronger credentials. The shared key ranks above a device key, which ranks above a source address alone.
+- It is the same device, and has a new key.
 """
 
 from __future__ import annotations
@@ -24,13 +27,20 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.wire.messages import Message
 
 MAX_HANDSHAKES = 4
-"""Addresses at which one device with a key can be opening a session."""
+"""Maximum number of addresses at which one device with a key can be opening a session."""
 DEVICE_MESSAGES = frozenset({Scout, Hello, Open, Accept, Close, KeepAlive, Ping})
-"""The session messages that are handled for a device. With a PONG, it could pose as a configured peer."""
+"""The session messages that a device may send.
+
+PONG is excluded. A node uses PONGs to learn which peer is at a configured address, so a device could send one to
+impersonate that peer.
+"""
 
 
 class Gate:
-    """Decides who may use which session. A sender is a device, or None for a holder of the shared keys."""
+    """Access control that keeps one sender from using or taking over another sender's session.
+
+    A sender is a `Device`, or None for a node that has the shared keys.
+    """
 
     def __init__(self, sessions: SessionManager, authenticator: Authenticator, wake: Callable[[], None]) -> None:
         self._sessions = sessions
@@ -38,30 +48,44 @@ class Gate:
         self._keyring = Keyring(authenticator)
         self._wake = wake
 
-    def replace(self, devices: Sequence[Device]) -> None:
-        """Replace the devices, and end each session that would not be opened in the same way now."""
-        self._keyring.replace(devices)
+    def replace(self, devices: Sequence[Device], widen: Callable[[Peer, Device, Device], bool]) -> None:
+        """Replace the list of devices that may connect, and end the sessions of those that lose access.
+
+        A session ends if its device was removed or may have lost a permission.
+
+        If a device has only gained permissions, `widen` is called with its session, the old `Device` and the new one.
+        The session ends if that call returns False.
+        """
+        widened = self._keyring.replace(devices)
         for peer in self._peers:
             if (device := peer.device) is None:
                 continue
+            account = self._keyring.account(device)
             if device.key:
-                account = self._keyring.account(device)
                 current = account.device if account else None
             else:
                 current = None if self._keyring.is_reserved(peer.peer_id) else self._keyring.at(peer.address)
             if current is None:
                 self._end(peer, f"device {device.name} or its key was removed", CloseReason.BAD_AUTHENTICATION)
-            elif current is not device:
+            elif current is not device or (account in widened and not widen(peer, widened[account], device)):
                 self._end(peer, f"the rights of device {device.name} have changed", CloseReason.OK)
 
     def verify(self, datagram: bytes, source: Hashable) -> tuple[Hashable, Device | None, bytes | Rejection]:
-        """Return the source and the sender of a datagram, and its content or the reason for rejecting it."""
+        """Authenticate a datagram.
+
+        Return its source address, the device that sent it (if any), and either its content or the reason for rejecting
+        it.
+        """
         peer = self._peers.by_address(source)
         device, content = self._keyring.verify(datagram, source, peer.device if peer else None)
         return source, device, content
 
     def enter(self, source: Hashable, sender: Device | None) -> bool:
-        """Return whether a sender may use an address."""
+        """Return whether an authenticated sender may use the network address `source`.
+
+        If another sender has a session at that address, the answer is usually no. A sender with a stronger proof of
+        identity may take over the address, which ends that session.
+        """
         peer = self._peers.by_address(source)
         if peer is not None and peer.device is sender:
             return True
@@ -72,7 +96,7 @@ class Gate:
         return True
 
     def admits(self, message: Message, source: Hashable, sender: Device | None) -> bool:
-        """Return whether a sender may send a session message."""
+        """Return whether a sender may send a session message, judging by its type and its claimed peer ID."""
         if sender and type(message) not in DEVICE_MESSAGES:
             return False
         peer_id = claimed_id(message)
@@ -91,7 +115,14 @@ class Gate:
         return peer_id == device.peer_id if device.key else not self._keyring.is_reserved(peer_id)
 
     def _displace(self, peer: Peer, sender: Device | None) -> bool:
-        """End the session of another identity if the sender takes precedence, and return whether it has ended."""
+        """End the session `peer` if `sender` may take over its address or ID, and return True if so.
+
+        A takeover is allowed in three cases:
+
+        - `sender` has a stronger proof of identity than the session's owner.
+        - `sender` is the same device with a new key.
+        - The session has already expired.
+        """
         owner = peer.device
         has_new_key = owner and sender and owner.key and sender.key and owner.name == sender.name
         if not (peer.expired or has_new_key or _strength(sender) > _strength(owner)):
@@ -100,7 +131,11 @@ class Gate:
         return True
 
     def _limit_handshakes(self, source: Hashable, device: Device) -> None:
-        """Keep one device from filling the table of peers with sessions that never open."""
+        """Record a device's source address, and limit the addresses from which it can open sessions.
+
+        Beyond `MAX_HANDSHAKES` addresses, the oldest unfinished handshake is ended. This keeps one device from filling
+        the peer table.
+        """
         account = self._keyring.account(device)
         if account is None or source in account.addresses:
             return
@@ -128,5 +163,9 @@ class Gate:
 
 
 def _strength(sender: Device | None) -> int:
-    """Rank the proofs of an identity: a source address, a device's key, and a shared key."""
+    """Rank how strongly a sender has proved its identity.
+
+    The rank is 0 for a device that is known only by its source address, 1 for a device with its own key, and 2 for a
+    node with the shared keys.
+    """
     return 2 if sender is None else int(bool(sender.key))

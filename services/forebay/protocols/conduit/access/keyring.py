@@ -1,18 +1,34 @@
-"""Finds the device that has sent a datagram, at a cost that does not depend on the number of devices.
+"""Finds the device that has sent a datagram, without trying the key of every device.
 
-A datagram does not name its key's owner. The owner is therefore guessed from the session at the source address, from
-the sender's stream ID, or from the peer ID in a session message. Only the MAC decides.
+A signed datagram does not say which device's key has signed it. So a few candidates are looked up, and the signature
+(MAC) is checked with each candidate's key. The candidates come from:
+- the session at the datagram's source address;
+- the stream ID, a header field that the sender chooses at startup and that begins with a hash of its peer ID;
+- the peer ID in the datagram's first message, if that is a session message.
+
+Devices of release 0.10.0 or earlier put no such hash in their stream ID. Their stream ID identifies them only after an
+earlier datagram with it has been verified.
 """
 
 from __future__ import annotations
 
 from collections import deque
+from copy import copy
 from ipaddress import IPv6Address, ip_address
 from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.authenticator import TAG_SIZE, sender_tag
 from forebay.protocols.conduit.session.identity import read_peer_id
 from forebay.protocols.conduit.session.paths import host
-from forebay.protocols.conduit.wire.authentication import OVERHEAD, Rejection, is_signed, key_id_of, sender_of
+from forebay.protocols.conduit.wire.authentication import (
+    OVERHEAD,
+    UNKNOWN_KEY,
+    WRONG_HASH,
+    Rejection,
+    is_signed,
+    key_id_of,
+    sender_of,
+)
 from forebay.protocols.conduit.wire.decoder import decode
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS
 from forebay.protocols.conduit.wire.header import ACCEPT, CLOSE, ID_MASK, KEEPALIVE, OPEN, SCOUT
@@ -27,14 +43,30 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.wire.messages import Message
 
 MAX_STREAMS = 64
-"""Starts of one device within the clock tolerance. Each device has its own limit, so that none can lock out another."""
+"""Maximum number of recent starts of one device that replay detection tracks.
+
+Each start of a device begins a new stream of timestamps, which is remembered for the allowed clock skew. The limit is
+per device, so a device that restarts too often locks out only itself.
+"""
 MAX_CLAIM_BYTES = 1024
-"""The part of an unverified datagram that is searched for a peer ID."""
+"""Number of bytes at the start of a signed datagram's content to search for the sender's peer ID.
+
+The search happens before the datagram is verified.
+"""
+UNKNOWN_SENDER = Rejection("it is from an unknown sender, which names no listed device and has no shared key")
+"""The rejection for a signed datagram that names no known device and matches no shared key.
+
+This reason appears in the log. The metric instead counts the datagram under the reason for which the check against the
+shared keys failed.
+"""
 _NAMING = frozenset({SCOUT, OPEN, ACCEPT, CLOSE, KEEPALIVE})
 
 
 class Account:
-    """What the node remembers about a device between its datagrams."""
+    """The authentication state that the node keeps for one device.
+
+    It includes the replay detection state and the device's latest source addresses.
+    """
 
     __slots__ = ("addresses", "device", "sender", "verifier")
 
@@ -42,57 +74,83 @@ class Account:
         self.device = device
         self.verifier = verifier
         self.sender = b""
-        """The constant part of its latest stream ID."""
+        """The bytes that identify the device's process in the header of its latest signed datagram.
+
+        They stay the same until the device restarts, so they help to find the key for its next datagram.
+        """
         self.addresses: deque[Hashable] = deque()
-        """Its latest addresses, including that of its session."""
+        """The device's latest source addresses, including that of its session."""
 
 
 class Keyring:
-    """The devices of a node. A `Device` object stays the same for as long as its key and its rights do."""
+    """The devices that may connect to a node, indexed so that the sender of a datagram can be found.
+
+    When the list is updated, an existing `Device` object is changed in place. It is replaced by a new object only if
+    the device's key changes or it loses a permission.
+    """
 
     def __init__(self, authenticator: Authenticator) -> None:
         self._authenticator = authenticator
         self._accounts: dict[tuple[str, bytes], Account] = {}
         self._by_peer_id: dict[bytes, list[Account]] = {}
+        self._by_tag: dict[bytes, list[Account]] = {}
         self._by_sender: dict[bytes, Account] = {}
         self._keyless: list[Device] = []
 
-    def replace(self, devices: Sequence[Device]) -> None:
-        """Replace the devices. A key that stays keeps its replay detection."""
+    def replace(self, devices: Sequence[Device]) -> dict[Account, Device]:
+        """Replace the list of devices that may connect.
+
+        The result covers the devices that changed without losing a permission. It maps the account of each to a copy of
+        the device from before the change. A device whose name and key are unchanged keeps its state for detecting
+        replayed datagrams.
+        """
+        widened: dict[Account, Device] = {}
         before, self._accounts = self._accounts, {}
-        self._by_peer_id, self._by_sender, self._keyless = {}, {}, []
+        self._by_peer_id = {}
+        self._by_tag = {}
+        self._by_sender = {}
+        self._keyless = []
         for device in devices:
             identity = device.name, device.key
             account = before.get(identity) or Account(device, self._authenticator.new_verifier(MAX_STREAMS))
-            if account.device != device:
+            if not device.has_rights_of(account.device):
                 account.device = device
+            elif account.device != device:
+                widened[account] = copy(account.device)
+                account.device.publish = device.publish
+                account.device.subscribe = device.subscribe
             account.device.networks = device.networks
             self._accounts[identity] = account
             if device.key:
                 self._by_peer_id.setdefault(device.peer_id, []).append(account)
+                self._by_tag.setdefault(sender_tag(device.peer_id), []).append(account)
                 self._by_sender[account.sender] = account
             else:
                 self._keyless.append(account.device)
+        return widened
 
     def account(self, device: Device) -> Account | None:
-        """Return the account with a device's name and key; None if it has been removed."""
+        """Return the stored state of the device with this name and key, or None if it has been removed."""
         return self._accounts.get((device.name, device.key))
 
     def is_reserved(self, peer_id: bytes) -> bool:
-        """Return whether a peer ID belongs to a device with a key."""
+        """Return whether this peer ID is reserved for one of the devices that authenticate with their own key."""
         return peer_id in self._by_peer_id
 
     def verify(
         self, datagram: bytes, source: Hashable, expected: Device | None
     ) -> tuple[Device | None, bytes | Rejection]:
-        """Return the sender, or None for a holder of the shared keys, and the content or the reason for rejecting it.
+        """Authenticate a datagram, and return its sender with its content or the reason for rejection.
 
-        `expected` is the device that has a session at the source address.
+        The sender is a device, or None if the datagram was checked against the shared keys. `expected` is the device
+        that has a session at the source address.
         """
         if not is_signed(datagram):
             device = expected if expected and not expected.key else self.at(source)
             return (device, datagram) if device else (None, self._authenticator.verify(datagram))
+        names_device = False
         for account in self._candidates(datagram, expected):
+            names_device = True
             content = self._authenticator.verify_with(account.verifier, account.device.key, datagram)
             if content is None:
                 continue
@@ -100,10 +158,15 @@ class Keyring:
                 account.device.key_id = key_id_of(datagram)
                 self._note_sender(account, sender_of(datagram))
             return account.device, content
-        return None, self._authenticator.verify(datagram)
+        content = self._authenticator.verify(datagram)
+        is_unknown = not names_device and (content is WRONG_HASH or content is UNKNOWN_KEY)
+        return None, UNKNOWN_SENDER if is_unknown else content
 
     def at(self, source: Hashable) -> Device | None:
-        """Return the first device without a key whose networks contain an address."""
+        """Identify a device by its source address.
+
+        Return the first device that has no key and whose permitted IP networks contain `source`, or None.
+        """
         if not self._keyless:
             return None
         try:
@@ -112,14 +175,17 @@ class Keyring:
             return None
         if isinstance(address, IPv6Address):
             address = address.ipv4_mapped or address
-        return next((each for each in self._keyless if any(address in network for network in each.networks)), None)
+        return next(
+            (device for device in self._keyless if any(address in network for network in device.networks)), None
+        )
 
     def _candidates(self, datagram: bytes, expected: Device | None) -> Iterator[Account]:
         if expected and expected.key and (account := self.account(expected)):
             yield account
-        if account := self._by_sender.get(sender_of(datagram)):
+        sender = sender_of(datagram)
+        if account := self._by_sender.get(sender):
             yield account
-        yield from self._by_peer_id.get(named_peer(datagram), ())
+        yield from self._by_peer_id.get(named_peer(datagram), ()) or self._by_tag.get(sender[:TAG_SIZE], ())
 
     def _note_sender(self, account: Account, sender: bytes) -> None:
         if sender == account.sender:
@@ -131,7 +197,10 @@ class Keyring:
 
 
 def named_peer(signed: bytes) -> bytes:
-    """Return the peer ID that an unverified datagram begins with; empty if it has none."""
+    """Return the peer ID that a signed datagram claims for its sender, without checking the signature.
+
+    The ID is read from the first message. The result is empty if that message has no peer ID.
+    """
     content = signed[OVERHEAD : OVERHEAD + MAX_CLAIM_BYTES]
     if not content or content[0] & ID_MASK not in _NAMING:
         return b""

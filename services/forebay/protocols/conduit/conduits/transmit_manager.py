@@ -34,71 +34,106 @@ CLOSING = "the peer was closing, and did not take them"
 
 
 class TransmitManager:
-    """The outgoing conduits by ID: 0 or greater for multicast, -index - 1 for the peer in slot `index`.
+    """Manages all outgoing channels (conduits) of a node, and finds them by ID.
 
-    The members of the multicast group share each multicast conduit. Any other peer has its own instance of it, with
-    its own window and numbering, which carries only what that peer subscribes to. On the wire, every unicast conduit
-    has the number after the last multicast conduit. A zhe client has a single conduit, number 0, for everything.
+    IDs from 0 upward are the multicast channels. All peers in the multicast group share one instance of each. A peer
+    outside the group gets its own instance, with its own transmit window and sequence numbers. That instance carries
+    only the samples that the peer subscribes to.
+
+    Each peer also has a unicast channel, whose ID is `-index - 1` for the peer at `index` in the peer table. On the
+    wire, all unicast channels use the number that follows the last multicast channel.
+
+    A device that runs the zhe C library in client mode has a single channel, number 0, for all traffic.
     """
 
     def __init__(self, settings: NodeSettings, random: Random, report: Report = lambda *_: None) -> None:
         self.unicast_number = len(settings.multicast)
-        """Wire number of the unicast conduits."""
+        """The channel number that a unicast channel has in datagrams.
+
+        It is the first number after the multicast channels.
+        """
         self.generation = 0
-        """Changes whenever a peer joins or leaves."""
+        """A counter that changes whenever a peer joins or leaves."""
         self.lost = 0
-        """Reliable samples that a subscriber had not taken when it closed or its session ended, once per subscriber."""
+        """Number of reliable samples lost because a subscriber left before acknowledging them.
+
+        The subscriber either closed or lost its session. A sample counts once for each subscriber that missed it.
+        """
         self.losses: deque[DeliveryLoss] = deque()
-        """Losses that housekeeping has not reported yet."""
+        """A queue of reports about reliable samples that subscribers have missed.
+
+        The node's periodic timer passes them on.
+        """
         self.closing: deque[Peer] = deque()
-        """Peers that have given up samples, and whose subscriptions housekeeping has not withdrawn yet."""
+        """The peers that have reported dropping samples because they are shutting down.
+
+        A peer stays in this queue until the node has removed its subscriptions.
+        """
         self._settings = settings
         self._overhead = OVERHEAD if settings.authentication else 0
         self._random = random
         self._report = report
         self._lock = RLock()
         self._multicast = [
-            self._new_writer(number, each, Link(CongestionController(each.mtu), self._lock))
-            for number, each in enumerate(settings.multicast)
+            self._new_writer(number, conduit, Link(CongestionController(conduit.mtu), self._lock))
+            for number, conduit in enumerate(settings.multicast)
         ]
         self._writers: dict[int, list[ConduitWriter]] = {}
-        """The writers that reach each peer, by slot index and then by wire number."""
+        """For each peer index, the writers of the channels to that peer, ordered by channel number."""
         self._positions: dict[bytes, list[int]] = {}
-        """Where the multicast conduits of ended sessions stopped, by peer ID. Receivers expect them to continue."""
+        """The next sequence number of each multicast channel at the time a peer's session ended, by peer ID.
+
+        If the peer reconnects, it expects the channels to continue from these numbers.
+        """
         self._unreachable: dict[int, Peer] = {}
-        """The peers that are suspended, or whose path drops their next datagram, by slot index."""
+        """The peers that cannot be sent data at present, by their index in the peer table.
+
+        Either their session is suspended by an outage, or their next datagram is too large for the network path.
+        """
         self._retransmitted = 0
-        """Retransmissions of conduits that no longer exist."""
+        """Total number of samples that were retransmitted on channels that have since been removed."""
         self._busy: dict[ConduitWriter, float] = {}
-        """Active writers with their cached due times. A node may have hundreds, of which few change."""
+        """The channel writers that have data to send or to be acknowledged, each with its next due time.
+
+        The times are cached, because a node may have hundreds of writers and only a few of them change at a time.
+        """
         self._changed: dict[ConduitWriter, None] = {}
-        """Active writers whose cached due time is stale."""
+        """The writers of the outgoing channels that may have changed. Their next timer must be recomputed."""
+        self._full: dict[ConduitWriter, None] = {}
+        """The writers of the outgoing channels whose transmit window was full at the last check."""
 
     @property
     def retransmitted(self) -> int:
         """Number of retransmitted samples."""
-        writers = {*self._multicast, *(each for writers in self._writers.values() for each in writers)}
-        return self._retransmitted + sum(each.conduit.retransmitted for each in writers)
+        writers = {*self._multicast, *(writer for writers in self._writers.values() for writer in writers)}
+        return self._retransmitted + sum(writer.conduit.retransmitted for writer in writers)
 
     def unacknowledged(self, conduit: int) -> int:
         """Return the number of samples on a multicast conduit that its slowest receiver has not acknowledged."""
         writers = self.reaching(conduit, self._writers)
-        return max((each.conduit.window.unacknowledged for each in writers), default=0)
+        return max((writer.conduit.window.unacknowledged for writer in writers), default=0)
 
     def unacknowledged_by(self, peer: Peer) -> int:
         """Return the number of samples, on all conduits, that a peer has not acknowledged."""
-        conduits = {each.conduit for each in self._writers.get(peer.index, ())}
-        return sum(each.window.next - each.members.acked(peer.index) for each in conduits if peer.index in each.members)
+        conduits = {writer.conduit for writer in self._writers.get(peer.index, ())}
+        return sum(
+            conduit.window.next - conduit.members.acked(peer.index)
+            for conduit in conduits
+            if peer.index in conduit.members
+        )
 
     def find(self, conduit: int) -> ConduitWriter | None:
-        """Return the writer of a unicast conduit, the group's writer of a multicast conduit, or None."""
+        """Return the writer of the channel with this ID, or None if there is no such channel.
+
+        For a multicast channel, this is the writer that sends to the multicast group.
+        """
         if conduit < 0:
             writers = self._writers.get(-conduit - 1)
             return writers[-1] if writers else None
         return self._multicast[conduit] if conduit < self.unicast_number else None
 
     def writer(self, conduit: int) -> ConduitWriter:
-        """Like `find`, but raises `UnknownPeerError`."""
+        """Return the writer of a conduit. Raises `UnknownPeerError` if there is none."""
         writer = self.find(conduit)
         if writer is None:
             target = f"conduit {conduit}" if conduit >= 0 else f"peer in slot {-conduit - 1}"
@@ -106,7 +141,10 @@ class TransmitManager:
         return writer
 
     def reaching(self, conduit: int, peers: Iterable[int]) -> list[ConduitWriter]:
-        """Return the writers that carry a conduit's samples to those of the peers that it reaches."""
+        """Return the channel writers to use for sending to `peers`, which are indexes in the peer table.
+
+        `conduit` is the ID of the channel that the publisher chose. Several peers may share one writer.
+        """
         if conduit < 0:
             writer = self.find(conduit)
             return [writer] if writer and -conduit - 1 in peers else []
@@ -117,7 +155,10 @@ class TransmitManager:
         return writer in self._siblings(writer)
 
     def use(self, writer: ConduitWriter) -> ConduitWriter:
-        """Mark a writer as active, just before or after using it."""
+        """Mark an outgoing channel as active, so that its timers are checked, and return its writer.
+
+        Call this just before or after writing to the channel.
+        """
         if writer in self._busy or self.has(writer):
             self._busy.setdefault(writer, inf)
             self._changed[writer] = None
@@ -132,7 +173,10 @@ class TransmitManager:
         return list(self._busy)
 
     def join(self, peer: Peer) -> None:
-        """Create or join the conduits to a peer, and queue a SYNCH for each."""
+        """Set up the outgoing channels to a new peer, and tell it the first sequence number of each.
+
+        A peer in the multicast group joins the existing multicast channels. Any other peer gets channels of its own.
+        """
         unicast = self._settings.unicast_by_peer.get(peer.peer_id, self._settings.unicast)
         peer.path = CongestionController(unicast.mtu)
 
@@ -152,13 +196,13 @@ class TransmitManager:
             writers = [*self._multicast, own(self.unicast_number, unicast)]
         else:
             firsts: Sequence[int | None] = self._positions.pop(peer.peer_id, [None] * self.unicast_number)
-            writers = [own(number, each, firsts[number]) for number, each in enumerate(self._settings.multicast)]
+            writers = [own(number, conduit, firsts[number]) for number, conduit in enumerate(self._settings.multicast)]
             writers.append(own(self.unicast_number, unicast))
         self._writers[peer.index] = writers
         self.generation += 1
-        for each in dict.fromkeys(writers):
-            each.conduit.join(peer.index, peer.extras.largest_sample)
-            self.use(each)
+        for writer in dict.fromkeys(writers):
+            writer.conduit.join(peer.index, peer.extras.largest_sample)
+            self.use(writer)
 
     def leave(self, peer: Peer, now: float) -> None:
         """Remove a peer from all conduits, and record the samples that it has not acknowledged as lost."""
@@ -172,22 +216,23 @@ class TransmitManager:
         if not peer.client:
             writers[-1].abandon()
         lost: Counter[Origin] = Counter()
-        for each in dict.fromkeys(writers):
-            lost += each.leave(peer.index)
-            if each.conduit.peer is None:
-                self.use(each)
+        for writer in dict.fromkeys(writers):
+            lost += writer.leave(peer.index)
+            if writer.conduit.peer is None:
+                self.use(writer)
             else:
-                self._retransmitted += each.conduit.retransmitted
-                each.resume(now)
-                self._forget(each)
+                self._retransmitted += writer.conduit.retransmitted
+                writer.resume(now)
+                self._forget(writer)
         self._record(peer, lost, peer.reason)
 
     def record_loss(
         self, publisher: Publisher | None, uri: str, peer: Peer, count: int, reason: str, *, may_skip: bool = False
     ) -> None:
-        """Count reliable samples that a peer will not acknowledge. Housekeeping reports them.
+        """Count reliable samples that a peer will never acknowledge, and queue a report of their loss.
 
-        With `may_skip`, they were never sent to that peer, and `skip_suspended` does not repeat them for it.
+        `may_skip` means that the peer's session is suspended and the samples were never sent to it. A publisher that
+        ignores such peers (`skip_suspended`) then does not have to publish the samples again.
         """
         self.lost += count
         if publisher:
@@ -200,36 +245,46 @@ class TransmitManager:
     def suspend(self, peer: Peer) -> None:
         """Stop sending to a peer whose session is suspended."""
         self._unreachable[peer.index] = peer
-        for each in self.to(peer):
-            each.conduit.suspended = each.conduit.peer is not None
-            each.conduit.suspended_members[peer.index] = peer
-            each.conduit.waiters.wake()
+        for writer in self.to(peer):
+            writer.conduit.suspended = writer.conduit.peer is not None
+            writer.conduit.suspended_members[peer.index] = peer
+            writer.conduit.waiters.wake()
 
     def resume(self, peer: Peer) -> None:
-        """Continue sending to a peer."""
+        """Resume sending to a peer whose session was suspended by an outage."""
         self._unreachable.pop(peer.index, None)
         peer.path.restart()
-        for each in self.to(peer):
-            each.conduit.suspended_members.pop(peer.index, None)
-            each.conduit.resume()
+        for writer in self.to(peer):
+            writer.conduit.suspended_members.pop(peer.index, None)
+            writer.conduit.resume()
 
     def owing(self) -> set[int]:
-        """Return the slots of the peers that have not acknowledged everything that they were sent."""
+        """Return the indexes of the peers that have not yet acknowledged all samples that were sent to them."""
         with self._lock:
-            return {index for each in self.busy() for index in each.conduit.members.lagging(each.conduit.window.sent)}
+            return {
+                index for writer in self.busy() for index in writer.conduit.members.lagging(writer.conduit.window.sent)
+            }
 
     def obstructing(self) -> list[Peer]:
-        """Return the unreachable peers that hold up other subscribers, although their windows are at the limit."""
+        """Return the unreachable peers that block the delivery of samples to other subscribers.
+
+        That happens when the transmit window to such a peer is full and cannot grow any further.
+        """
         found: dict[Peer, None] = {}
-        for writer in list(self._busy) if self._unreachable else ():
-            # Of a fleet that is cut off, few peers have samples waiting.
+        waiting_groups: dict[int, bool] = {}
+        # A whole fleet that is cut off can have samples waiting, but few of its windows are full.
+        for writer in [*self._multicast, *self._full, *self._changed] if self._unreachable else ():
             for index in writer.conduit.members:
-                if (peer := self._unreachable.get(index)) and peer not in found and self._obstructs(peer, writer):
+                peer = self._unreachable.get(index)
+                if peer and peer not in found and self._obstructs(peer, writer, waiting_groups):
                     found[peer] = None
         return list(found)
 
     def acknowledge(self, peer: Peer, message: Acknowledgement, now: float) -> list[OutgoingDatagram]:
-        """Process an acknowledgement and return the datagrams to send. One for an unknown conduit is ignored."""
+        """Process a peer's acknowledgement, and return the replies to send, such as retransmissions.
+
+        An acknowledgement for an unknown channel is ignored.
+        """
         writers = self._writers.get(peer.index, [])
         if message.conduit >= len(writers):
             return []
@@ -268,13 +323,17 @@ class TransmitManager:
         return found
 
     def due(self) -> float:
-        """Return the time at which `housekeep` next has work."""
+        """Return the earliest time at which any outgoing channel has timer work, such as a retransmission."""
         if self.closing or (self._unreachable and any(not peer.expired for peer in self.obstructing())):
             return -inf
         while self._changed:
             writer, _ = self._changed.popitem()
             if writer.blocked or not writer.conduit.idle:
                 self._busy[writer] = writer.due
+                if writer.has_room(1, 1):
+                    self._full.pop(writer, None)
+                else:
+                    self._full[writer] = None
             else:
                 self._forget(writer)
         return min(list(self._busy.values()), default=inf)
@@ -285,16 +344,16 @@ class TransmitManager:
             self._record(peer, conduit.origins.give_up(peer.index, first, stop), CLOSING)
         if ranges:
             self.closing.append(peer)
-            for each in self._writers.get(peer.index, ()):
-                each.conduit.closing_members.add(peer.index)
+            for writer in self._writers.get(peer.index, ()):
+                writer.conduit.closing_members.add(peer.index)
 
     def _update_reachability(self, peer: Peer) -> None:
-        conduits = [each.conduit for each in self._writers[peer.index]]
-        if any(each.datagram_size.is_blocked for each in conduits if each.peer is not None):
+        conduits = [writer.conduit for writer in self._writers[peer.index]]
+        if any(conduit.datagram_size.is_blocked for conduit in conduits if conduit.peer is not None):
             self._unreachable[peer.index] = peer
         elif self._unreachable.pop(peer.index, None):
-            for each in conduits:
-                each.window.stretched = False
+            for conduit in conduits:
+                conduit.window.stretched = False
 
     def _describe_drop(self, peer: Peer, conduit: TransmitConduit) -> str:
         size = conduit.datagram_size.dropped + self._overhead
@@ -303,19 +362,36 @@ class TransmitManager:
         # A cumulative acknowledgement does not say why a sample is missing.
         return cause if _is_selective(peer, conduit) else f"{cause}, unless the peer's subscriber is refusing samples"
 
-    def _obstructs(self, peer: Peer, writer: ConduitWriter) -> bool:
-        """Return whether such a peer holds up others on this conduit. First try to stretch its window."""
+    def _obstructs(self, peer: Peer, writer: ConduitWriter, waiting_groups: dict[int, bool]) -> bool:
+        """Return whether an unreachable peer blocks samples for other subscribers on this writer's channel.
+
+        If the peer's own transmit window is full but can grow, it is first enlarged. The peer then counts as blocking
+        only if the window is still full.
+        """
         conduit, window = writer.conduit, writer.conduit.window
         if conduit.peer is None:
             members = conduit.members
             behind = peer.index in members and members.acked(peer.index) == window.base
             return behind and conduit.stalled and len(members.lagging(window.base + 1)) < len(members)
-        if writer.has_room(1, 1) or not (writer.delays_local or any(map(self._is_waiting, writer.companions))):
+        if writer.has_room(1, 1) or not (writer.delays_local or self._delays_peer(writer, waiting_groups)):
             return False
         if window.grows and not window.stretched:
             window.stretched = True
             self.use(writer)
         return not window.free_samples
+
+    def _delays_peer(self, writer: ConduitWriter, waiting_groups: dict[int, bool]) -> bool:
+        """Return whether this channel's full transmit window also delays a peer on another channel.
+
+        That happens when one publisher writes to both channels. `waiting_groups` caches the answer for each such group
+        of channels.
+        """
+        for group in writer.companions.values():
+            if id(group) not in waiting_groups:
+                waiting_groups[id(group)] = any(map(self._is_waiting, group))
+            if waiting_groups[id(group)]:
+                return True
+        return False
 
     def _is_waiting(self, writer: ConduitWriter) -> bool:
         return not writer.conduit.suspended and self.has(writer) and writer.has_room(1, 1)
@@ -325,17 +401,18 @@ class TransmitManager:
         return self._multicast if peer is None else self._writers.get(peer, [])
 
     def _touch_siblings(self, writer: ConduitWriter) -> None:
-        """Mark the due times of all conduits that share a congestion window as stale."""
-        for each in self._siblings(writer):
-            if each in self._busy:
-                self._changed[each] = None
+        """Invalidate the cached timers of all active channels that share a congestion window with `writer`."""
+        for sibling in self._siblings(writer):
+            if sibling in self._busy:
+                self._changed[sibling] = None
 
     def _forget(self, writer: ConduitWriter) -> None:
         self._busy.pop(writer, None)
         self._changed.pop(writer, None)
+        self._full.pop(writer, None)
 
     def _remember(self, peer: Peer, writers: list[ConduitWriter]) -> None:
-        self._positions[peer.peer_id] = [each.conduit.window.next for each in writers]
+        self._positions[peer.peer_id] = [writer.conduit.window.next for writer in writers]
         if len(self._positions) > self._settings.session.max_peers:
             del self._positions[next(iter(self._positions))]
 
@@ -349,7 +426,11 @@ class TransmitManager:
     def _new_writer(
         self, number: int, settings: ConduitSettings, link: Link, first: int | None = None
     ) -> ConduitWriter:
-        """Create a conduit. By default it starts at a random number, which datagrams of an old session do not fit."""
+        """Create an outgoing channel and return its writer.
+
+        Unless `first` is given, the first sequence number is random. That lets the receiver reject delayed datagrams of
+        an earlier session.
+        """
         preferred = settings.preferred_size - self._overhead
         if self._overhead:
             settings = replace(settings, mtu=settings.mtu - self._overhead)
@@ -359,11 +440,14 @@ class TransmitManager:
 
 
 def _limited_by(unicast: ConduitSettings, settings: ConduitSettings) -> ConduitSettings:
-    """Return the settings of a conduit to one peer, whose unicast conduit also limits the size of datagrams."""
-    fill_sizes = (each.fill_bytes for each in (settings, unicast) if each.fill_bytes is not None)
+    """Return a copy of `settings` whose `mtu` and `fill_bytes` do not exceed those of `unicast`."""
+    fill_sizes = (conduit.fill_bytes for conduit in (settings, unicast) if conduit.fill_bytes is not None)
     return replace(settings, mtu=min(settings.mtu, unicast.mtu), fill_bytes=min(fill_sizes, default=None))
 
 
 def _is_selective(peer: Peer, conduit: TransmitConduit) -> bool:
-    """Return whether a peer acknowledges a conduit selectively, which it never does in the group."""
+    """Return whether a peer sends selective acknowledgements (SACK) for this outgoing channel.
+
+    The result is False for a channel that is shared by the members of the multicast group.
+    """
     return peer.selective and conduit.peer is not None

@@ -69,7 +69,10 @@ _CAUSES = {
 
 
 class DeclarationReceiver:
-    """Applies one declaration of a peer at a time. Withdrawing a declaration is idempotent."""
+    """Updates this node's state when a peer declares or withdraws something, such as a subscriber.
+
+    It handles one declaration at a time. A repeated withdrawal has no effect.
+    """
 
     def __init__(
         self,
@@ -94,7 +97,10 @@ class DeclarationReceiver:
         """Called with the ID of a resource or publisher that a peer has declared or withdrawn."""
 
     def apply(self, remote: PeerDeclarations, declaration: Declaration, now: float, *, committed: bool) -> ResultStatus:
-        """Apply one declaration and return its status. `committed` means that it is not part of a transaction."""
+        """Apply one declaration of a peer, such as a new subscriber, and return the resulting status.
+
+        `committed` means that the declaration is not part of a transaction.
+        """
         if isinstance(declaration, DECLARING) and len(remote) >= self._settings.max_declarations:
             return ResultStatus.NO_SPACE
         if device := remote.peer.device:
@@ -130,7 +136,7 @@ class DeclarationReceiver:
                 return ResultStatus.UNSUPPORTED
 
     def forget(self, remote: PeerDeclarations, declaration: Forget) -> None:
-        """Withdraw one declaration."""
+        """Handle a peer's withdrawal of something that it had declared, such as a publisher or subscriber."""
         match declaration:
             case ForgetResource(rid=rid):
                 self._forget_resource(remote, rid)
@@ -161,7 +167,10 @@ class DeclarationReceiver:
             self._forget_token(remote, token)
 
     def hide_tokens(self, remote: PeerDeclarations, *, hidden: bool) -> None:
-        """Report a peer's tokens as withdrawn while samples would not reach it, or else as declared."""
+        """Tell the application that a peer's liveliness tokens are gone (`hidden`), or that they are back.
+
+        They are hidden while samples cannot reach that peer.
+        """
         if remote.tokens_hidden != hidden:
             remote.tokens_hidden = hidden
             change = DeclarationChange.FORGOTTEN if hidden else DeclarationChange.DECLARED
@@ -206,9 +215,13 @@ class DeclarationReceiver:
         return ResultStatus.OK
 
     def _bind_peer_local(self, remote: PeerDeclarations, rid: int, uri: str) -> ResultStatus:
-        """Let an ID that two nodes defined differently before they met keep its meaning per peer.
+        """Record that a peer uses a resource ID for a different URI than other nodes do.
 
-        zhe does not support this in peer mode. If this node has defined the ID too, the conflict ends the session.
+        This happens if nodes defined the same ID before they were connected. The peer's meaning of the ID is then
+        stored for that peer only.
+
+        A program that uses the zhe C library in peer mode cannot handle an ID with two meanings. If this node has
+        defined the ID too, the result is `CONFLICT`, which ends that program's session.
         """
         peer = remote.peer
         if not (peer.client or peer.device or self._actions.knows_selections(peer)) and self._routing.is_settled(rid):
@@ -270,7 +283,7 @@ class DeclarationReceiver:
         self._use(remote, DeclarationKind.SUBSCRIBER, rid, ResourceSpec(uri, qos))
         self._histories.begin(subscription, again)
         self._routing.add_remote(subscription, uri)
-        self._unicast_slots.changed(rid, uri, now)
+        self._unicast_slots.changed(remote.peer, rid, uri, now)
         if again is None:
             self._emit(DeclarationChange.DECLARED, DeclarationKind.SUBSCRIBER, remote, rid, uri)
         return ResultStatus.OK
@@ -322,7 +335,7 @@ class DeclarationReceiver:
         if subscription is not None:
             uri = self._routing.names.uri(rid, remote.ids)
             self._remove(remote, subscription)
-            self._actions.defer(lambda now: self._unicast_slots.changed(rid, uri, now))
+            self._actions.defer(lambda now: self._unicast_slots.changed(remote.peer, rid, uri, now))
             self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.SUBSCRIBER, remote, rid, uri)
 
     def _remember_durable(self, remote: PeerDeclarations, rid: int) -> None:
@@ -354,7 +367,10 @@ class DeclarationReceiver:
         self._emit(DeclarationChange.FORGOTTEN, kind, remote, sid, query)
 
     def _use(self, remote: PeerDeclarations, kind: DeclarationKind, rid: int, use: ResourceSpec) -> None:
-        """Record the QoS of a publisher or subscriber, and report a conflict with the definition, which stays."""
+        """Record the quality of service (QoS) that a peer's publisher or subscriber has declared.
+
+        Report a conflict if it contradicts the QoS with which the resource `rid` was defined.
+        """
         if remote.peer.device or (rid >= 0 and rid in remote.ids):
             return
         self._routing.uses.add(rid, QosUser(remote.peer.index, kind), use.qos)
@@ -380,7 +396,10 @@ class DeclarationReceiver:
 
 
 class TransactionReceiver:
-    """Handles DECLARE messages. Uncommitted declarations are buffered, then applied atomically on commit."""
+    """Handles the DECLARE messages in which peers announce resources, publishers and subscribers.
+
+    If declarations are part of a transaction, they are buffered until the peer commits it, and then applied atomically.
+    """
 
     def __init__(
         self,
@@ -390,7 +409,10 @@ class TransactionReceiver:
         sender: DeclarationSender,
         answered: Callable[[PeerDeclarations, Result, float], None],
     ) -> None:
-        """`answered` is called with each reply of a peer to one of this node's commits."""
+        """Create the handler of DECLARE messages.
+
+        `answered` is called with each reply of a peer to one of this node's declaration transactions.
+        """
         self._settings = settings
         self._receiver = receiver
         self._actions = actions
@@ -445,8 +467,8 @@ class TransactionReceiver:
             forget = _undo(remote, declaration)
             status = self._receiver.apply(remote, declaration, now, committed=False)
             if status is not ResultStatus.OK:
-                for each in reversed(done):
-                    self._receiver.forget(remote, each)
+                for undo in reversed(done):
+                    self._receiver.forget(remote, undo)
                 return Result(commit_id, status, _declaration_id(declaration))
             done += forget
         return Result(commit_id, ResultStatus.OK)
@@ -462,7 +484,10 @@ def _bounded(declaration: Declaration, max_uri: int) -> Declaration:
 
 
 def _undo(remote: PeerDeclarations, declaration: Declaration) -> list[Forget]:
-    """Return the declarations that roll this one back; none if the peer had already declared it."""
+    """Return the withdrawals that undo a peer's declaration if its transaction fails.
+
+    The list is empty if the peer had already made that declaration earlier, because that one must stay.
+    """
     match declaration:
         case ResourceDeclaration(rid=rid) if rid not in remote.resources and rid not in remote.ids:
             return [ForgetResource(rid)]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
 from forebay.protocols.conduit.declarations.declaration_receiver import DeclarationReceiver, TransactionReceiver
@@ -59,17 +60,20 @@ if TYPE_CHECKING:
 
 
 class DeclarationRegistry:
-    """Connects the parts of the declaration layer.
+    """Keeps the resources, publishers and subscribers that this node and its peers have declared.
 
-    `receive`, `recipients` and `route` may be called from any thread, and everything else only from the housekeeping
-    thread. A received message updates the state immediately; replies, events and retries are left to `housekeep`.
+    `receive`, `recipients` and `route` may be called from any thread. All other methods must be called from the thread
+    that runs the node's timers (housekeeping).
+
+    A received message updates the state immediately. Its replies, events and retries are queued, and `housekeep` runs
+    them later.
     """
 
     def __init__(self, own_id: bytes, settings: DeclarationSettings, random: Random, host: DeclarationHost) -> None:
         self._host = host
         self.actions = DeferredActions(host)
         self.remotes: dict[int, PeerDeclarations] = {}
-        """Declarations of the peers, by slot index."""
+        """The declarations of each peer, by its index in the peer table."""
         self.routing = RoutingTable(self.remotes)
         self.sender = DeclarationSender(settings, self.routing, host, self.actions)
         self.own = OwnDeclarations(self.routing, self.sender, self.actions)
@@ -101,7 +105,7 @@ class DeclarationRegistry:
         self.routing.on_subscription = self._offers.subscribed
         self._receiver.on_change = self._peer_declared
         self.lock = self.routing.lock
-        """Held for every change."""
+        """The lock that is held for every change of the declarations."""
 
     def add_peer(self, peer: Peer, now: float) -> None:
         """Start sending the local declarations to a newly established peer."""
@@ -113,7 +117,10 @@ class DeclarationRegistry:
         self.actions.run(now)
 
     def suspend_peer(self, peer: Peer, now: float) -> None:
-        """Stop waiting for a peer whose session is suspended. Its declarations stay, except for its tokens."""
+        """Stop waiting for a peer whose session is suspended.
+
+        Its declarations stay, except for its liveliness tokens.
+        """
         with self.lock:
             self._receiver.hide_tokens(self._remote_state(peer), hidden=True)
             self.definer.suspend_peer(peer)
@@ -123,13 +130,37 @@ class DeclarationRegistry:
         self.actions.run(now)
 
     def resume_peer(self, peer: Peer, now: float) -> None:
-        """Undo `suspend_peer`."""
+        """Resume exchanging declarations with a peer that has returned after an outage."""
         with self.lock:
             remote = self._remote_state(peer)
             self._receiver.hide_tokens(remote, hidden=not remote.caught_up or bool(remote.unconfirmed))
             self.unicast_slots.settle_all(now)
             self.routing.changed()
         self.add_peer(peer, now)
+
+    def widen(self, peer: Peer, before: Device, after: Device) -> bool:
+        """Send a device the declarations that it may see now that it has gained permissions.
+
+        Return False if the device must open a new session instead. That is the case if one of its declarations was
+        refused earlier, or if it has missed retained samples that it may now read. A device repeats declarations and
+        accepts retained samples only at the start of a session.
+        """
+        with self.lock:
+            remote = self.remotes.get(peer.index)
+            if remote is None or remote.peer is not peer:
+                return True
+            subscriptions = remote.subscriptions.values()
+            has_missed = partial(self.histories.has_missed, before=before.subscribe, after=after.subscribe)
+            if remote.was_forbidden or any(map(has_missed, subscriptions)):
+                return False
+            self.sender.widen(remote)
+            self._zhe.widen(remote)
+            for subscription in subscriptions:
+                uri = self.routing.names.uri(subscription.rid, remote.ids)
+                self.routing.widen(subscription, uri)
+                self.actions.defer(partial(self.unicast_slots.changed, peer, subscription.rid, uri))
+        self._host.wake()
+        return True
 
     def forget_subscriptions(self, peer: Peer, now: float) -> None:
         """Withdraw the subscriptions of a peer that is closing."""
@@ -183,13 +214,19 @@ class DeclarationRegistry:
         self.actions.run(now)
 
     def expect(self, subscription: Subscription, uri: str) -> None:
-        """Register a local subscription whose resource ID is not settled, without declaring it to peers."""
+        """Register a local subscription by its URI, before the peers have agreed on the URI's numeric ID.
+
+        The peers are not told about the subscription until `settle` is called.
+        """
         with self.lock:
             self.routing.add_own(subscription, uri, settled=False)
             self.sender.expect(subscription.number)
 
     def settle(self, expected: Subscription, subscription: Subscription, now: float) -> None:
-        """Replace an expected subscription with its settled form and declare it to peers."""
+        """Announce a local subscription to the peers, now that they have agreed on a numeric ID for its URI.
+
+        `subscription` has that ID. It replaces `expected`, which was registered by URI only.
+        """
         with self.lock:
             self.cancel_expected(expected)
             self.own.subscribe(subscription)
@@ -197,7 +234,10 @@ class DeclarationRegistry:
         self.actions.run(now)
 
     def cancel_expected(self, subscription: Subscription) -> None:
-        """Remove a subscription that was never declared to peers."""
+        """Remove a local subscription that was still waiting for the peers to agree on its resource ID.
+
+        The peers were never told about it.
+        """
         with self.lock:
             self.routing.remove_own(subscription)
             self.sender.stop_expecting(subscription.number)
@@ -209,7 +249,10 @@ class DeclarationRegistry:
         self.actions.run(now)
 
     def synchronize(self, peer: Peer, now: float) -> bool:
-        """Return whether the initial declarations have arrived in both directions. The first call asks the peer."""
+        """Return whether this node and a new peer have finished exchanging their existing declarations.
+
+        The first call asks the peer to confirm once it has sent all of its declarations.
+        """
         with self.lock:
             remote = self._remote_state(peer)
             if remote.synchronized is None:
@@ -219,11 +262,14 @@ class DeclarationRegistry:
         return remote.synchronized and remote.caught_up
 
     def agrees(self, peer: Peer, message: NumberedMessage) -> bool:
-        """Return whether the extras that this message needs were negotiated with the peer."""
+        """Return whether the protocol extensions that this message needs were negotiated with the peer."""
         return self.actions.agrees(peer, message)
 
     def receive(self, peer: Peer, message: NumberedMessage, now: float) -> bool:
-        """Handle a message that is not a sample, and return whether it was accepted."""
+        """Handle a peer's declarations, pull request, query or reply.
+
+        Return True, which tells the caller that the message need not be offered again.
+        """
         with self.lock:
             remote = self._remote_state(peer)
             if peer.device and not self._inbound.allows_message(peer, peer.device, message):
@@ -248,15 +294,15 @@ class DeclarationRegistry:
             self._offers.housekeep(now)
             self.sample_buffer.housekeep(now)
             self.queries.housekeep(now)
-            self.sender.advance(now)
+            self.sender.housekeep(now)
             self.histories.housekeep(now)
-            self._retiring.housekeep()
+            self._retiring.housekeep(now)
         self.histories.deliver_local()
         self._device_buffers.housekeep(now)
         self.actions.run(now)
 
     def due(self, now: float) -> float:
-        """Return the time at which `housekeep` next has work."""
+        """Return the time of the next timer for declarations or queries, such as a retry or a timeout."""
         with self.lock:
             return min(
                 self.definer.due(),
@@ -290,14 +336,17 @@ class DeclarationRegistry:
         return peer.device is None or self._inbound.allows_sample(peer, peer.device, sample, uri)
 
     def outbound(self, peer: Peer, device: Device, messages: Sequence[Unnumbered], now: float) -> list[Unnumbered]:
-        """Return the messages that a device may be sent, in the form that it must get."""
+        """Return the outgoing messages that a device's permissions allow, adapted for that device."""
         remote = self._remote_state(peer)
-        allowed = (each for each in messages if self._outbound.allows(remote, device, each))
-        translated = (self._device_buffers.translate(peer, device, each, now) for each in allowed)
-        return [each for each in translated if each is not None]
+        allowed = (message for message in messages if self._outbound.allows(remote, device, message))
+        translated = (self._device_buffers.translate(peer, device, message, now) for message in allowed)
+        return [message for message in translated if message is not None]
 
     def route(self, settings: PublisherSettings) -> int | None:
-        """Return the conduit for a publisher's samples, or None if no peer has a push subscription to them."""
+        """Return the ID of the channel on which to send a publisher's samples.
+
+        Return None if no peer has subscribed to get them as soon as they are written.
+        """
         peers = self.own.targets(settings.rid).peers
         if not peers:
             return None
@@ -315,7 +364,10 @@ class DeclarationRegistry:
             self.actions.run(now)
 
     def keep_uri(self, targets: SampleTargets, uri: str, samples: Sequence[bytes], now: float) -> None:
-        """Buffer samples written by URI. Buffered samples need a resource ID, so one is defined if necessary."""
+        """Buffer samples for pull and periodic subscriptions, when they were written by URI instead of by ID.
+
+        The buffers identify samples by numeric resource ID, so an ID is defined for the URI if it has none.
+        """
         if not targets.buffered:
             return
         with self.lock:
@@ -326,7 +378,7 @@ class DeclarationRegistry:
             self.actions.run(now)
 
     def subscribers(self, rid: int) -> set[int]:
-        """Return the slot indexes of the peers with a push subscription to a resource."""
+        """Return the indexes of the peers to which a resource's samples are sent as soon as they are written."""
         return set(self.own.targets(rid).peers)
 
     def _keep_named(self, uri: str, rid: int, samples: Sequence[bytes], now: float) -> None:
@@ -335,12 +387,18 @@ class DeclarationRegistry:
     def _kept_ids(self) -> set[int]:
         """Return the IDs of the resources that have buffered samples."""
         subscriptions = [
-            each for remote in self.remotes.values() for each in remote.subscriptions.values() if each.keeps
+            subscription
+            for remote in self.remotes.values()
+            for subscription in remote.subscriptions.values()
+            if subscription.keeps
         ]
         return {rid for subscription in subscriptions for rid, _ in subscription.kept}
 
     def _remote_state(self, peer: Peer) -> PeerDeclarations:
-        """Return a peer's declarations, creating them if its first message arrives before housekeeping has added it."""
+        """Return the object that holds a peer's declarations, creating it if necessary.
+
+        A peer's first message can arrive before the node's housekeeping has added that peer.
+        """
         remote = self.remotes.get(peer.index)
         if remote is None or remote.peer is not peer:
             with self.lock:
@@ -375,7 +433,10 @@ class DeclarationRegistry:
             self._resolved(rid)
 
     def _resolved(self, rid: int) -> None:
-        """Handle a definition, which may also give a local subscription its URI."""
+        """Update the subscriptions at zhe devices after the resource ID `rid` has been assigned a URI.
+
+        zhe is a C library for small devices. A local subscription to `rid` may have had no known URI until now.
+        """
         (self._zhe.subscribed if rid in self.own.subscribed else self._zhe.defined)(rid)
 
     def _answered(self, remote: PeerDeclarations, result: Result, now: float) -> None:
@@ -425,9 +486,9 @@ class KnownDeclaration(NamedTuple):
     kind: DeclarationKind
     rid: int
     uri: str
-    """Empty if the ID is undefined."""
+    """The URI or pattern that the declaration refers to, or empty if its numeric ID has no known URI."""
     mode: int = 0
-    """For a subscriber, its `SubscriptionMode`."""
+    """The `SubscriptionMode` if the declaration is a subscriber."""
 
 
 def inventory(register: DeclarationRegistry) -> Iterator[KnownDeclaration]:

@@ -1,9 +1,12 @@
-"""Sends this node's declarations to its peers, in order. A late joiner gets the existing ones before any new ones.
+"""Sends this node's declarations, such as its resources and subscriptions, to its peers.
 
-Liveliness tokens are the exception. They follow the subscriptions, so a peer that sees a token can reach its owner.
+The declarations are kept in a log and sent in order, so a new peer gets the existing ones first. Liveliness tokens,
+which announce that an application is present, are sent after the subscriptions. A peer that sees a token can therefore
+already send samples to its owner.
 
-A node that wants only what concerns it is sent the common log, which lacks publishers and their resources. zhe
-programs are sent neither log. Both get the rest through `offers`.
+Two kinds of peer do not get the whole log. A node that has asked for relevant declarations only is not sent publishers
+and their resources. A program that uses the zhe C library is sent nothing from the log. The module `offers` sends these
+peers individual declarations when they need them.
 """
 
 from __future__ import annotations
@@ -13,7 +16,8 @@ from itertools import islice
 from math import inf
 from typing import TYPE_CHECKING, NamedTuple
 
-from forebay.protocols.conduit.declarations.peer_declarations import BARRIER
+from forebay.protocols.conduit.declarations.peer_declarations import BARRIER, withdrawal_of
+from forebay.protocols.conduit.uri.index import UriIndex
 from forebay.protocols.conduit.wire.extras import needed_for
 from forebay.protocols.conduit.wire.messages import (
     BindingDeclaration,
@@ -21,6 +25,7 @@ from forebay.protocols.conduit.wire.messages import (
     Declare,
     ForgetResource,
     ResourceDeclaration,
+    SelectionDeclaration,
     SubscriberDeclaration,
     TokenDeclaration,
 )
@@ -34,29 +39,30 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.declarations.resource_definer import Definition
     from forebay.protocols.conduit.declarations.routing_table import RoutingTable
     from forebay.protocols.conduit.declarations.settings import DeclarationSettings
+    from forebay.protocols.conduit.device import Device
     from forebay.protocols.conduit.wire.messages import Declaration
 
 POLL_INTERVAL = 0.005
-"""Seconds between checks whether a late joiner has acknowledged the existing declarations."""
+"""Seconds between checks whether a newly connected peer has acknowledged this node's declarations."""
 
 
 class LogEntry(NamedTuple):
-    """A declaration and its position in the log."""
+    """One of this node's declarations, with its serial number in the ordered log that is sent to peers."""
 
     serial: int
     declaration: Declaration
 
 
 class DeclarationLog:
-    """This node's current declarations, with serial numbers starting at 1.
+    """An ordered log of this node's current declarations, with serial numbers starting at 1.
 
-    A removed entry is never sent to a peer that has not reached it yet. The order list is compacted once most of its
-    serials are removed.
+    A withdrawn declaration is removed from the log, so a peer that has not been sent it yet never sees it. Its serial
+    number stays in an internal list until most numbers in that list belong to removed entries.
     """
 
     def __init__(self) -> None:
         self.last = 0
-        """Serial of the latest entry."""
+        """The serial number of the declaration that was added to the log most recently."""
         self._entries: dict[int, Declaration] = {}
         self._order: list[int] = []
 
@@ -67,121 +73,227 @@ class DeclarationLog:
         return serial in self._entries
 
     def add(self, declaration: Declaration, serial: int = 0) -> int:
-        """Append a declaration and return its serial, by default the next."""
+        """Append a declaration and return its serial number, which is the next one unless `serial` is given."""
         self.last = serial or self.last + 1
         self._entries[self.last] = declaration
         self._order.append(self.last)
         return self.last
 
     def remove(self, serial: int) -> None:
-        """Remove an entry."""
+        """Remove the declaration with this serial number from the log."""
         del self._entries[serial]
         if len(self._order) > 2 * len(self._entries) + 16:
             self._order = list(self._entries)
 
+    def entry(self, serial: int) -> LogEntry:
+        """Return the declaration with this serial number, as a `LogEntry`."""
+        return LogEntry(serial, self._entries[serial])
+
     def after(self, serial: int, count: int) -> list[LogEntry]:
-        """Return up to `count` entries after `serial`."""
+        """Return up to `count` declarations whose serial numbers are greater than `serial`, in order."""
         order, entries = self._order, self._entries
         serials = (order[position] for position in range(bisect_right(order, serial), len(order)))
-        return list(islice((LogEntry(each, entries[each]) for each in serials if each in entries), count))
+        return list(islice((LogEntry(number, entries[number]) for number in serials if number in entries), count))
 
 
 class DeclarationSender:
-    """Sends the declaration log to each peer at the pace that the peer's window allows."""
+    """Tells each peer about this node's resources, publishers and subscribers.
+
+    The declarations are sent in order, and only as fast as the peer's transmit window accepts them.
+    """
 
     def __init__(
         self, settings: DeclarationSettings, routing: RoutingTable, host: DeclarationHost, actions: DeferredActions
     ) -> None:
         self.log = DeclarationLog()
         self.definition: Callable[[int], Definition | None] = lambda _: None
-        """Returns the settled local definition of an ID."""
+        """A callback that returns this node's definition of a resource ID if peers accepted it, or None."""
         self._common = DeclarationLog()
-        """The entries of `log` that concern every Forebay node, with the same serials."""
+        """The declarations that are sent even to Forebay peers which have asked for relevant ones only.
+
+        This is a subset of `log` with the same serial numbers. It has no publisher declarations.
+        """
+        self._uris: dict[int, str] = {}
+        """The URI or pattern of each log entry that every Forebay node is sent."""
+        self._by_uri: UriIndex[int] = UriIndex()
+        """An index by URI of the declarations that go to every Forebay node.
+
+        Its values are serial numbers in the log `_common`. It finds the declarations that a device may see without a
+        scan of the whole log.
+        """
         self._declared_to: dict[int, set[int]] = {}
-        """For each local resource, the peers that were sent it although they do not get `log`."""
+        """For each local resource ID, the indexes of the peers that were sent its definition individually.
+
+        Those peers did not get it through the log of this node's declarations.
+        """
         self.on_caught_up: Callable[[PeerDeclarations], None] = lambda _: None
-        """Called when a peer has acknowledged the log after `add_peer`."""
+        """Called when a new peer has acknowledged all the declarations that this node already had."""
         self._settings = settings
         self._routing = routing
         self._remotes: Mapping[int, PeerDeclarations] = routing.remotes
         self._host = host
         self._actions = actions
         self._behind: dict[int, None] = {}
-        """Peers that have not been sent the whole log."""
+        """The indexes of the peers that have not yet been sent all of this node's declarations."""
         self._catching_up: dict[int, Barrier | None] = {}
-        """Peers that have not acknowledged the initial declarations, with the end of those once all are sent."""
+        """The peers that have yet to acknowledge this node's existing declarations, by peer index.
+
+        Once all are sent, the value is a barrier that tracks their acknowledgement.
+        """
+        self._widened: dict[int, None] = {}
+        """The peer indexes of the devices that have gained permissions.
+
+        They must still be sent the declarations that were hidden from them before.
+        """
+        self._found: dict[int, Iterator[LogEntry]] = {}
+        """For each device, by peer index, the log entries that concern it and have not been sent to it yet.
+
+        They are cached because searching the log again for each batch would be too slow.
+        """
         self._expected: dict[int, int] = {}
-        """For each local subscription that waits for its resource ID, the last serial when it was made."""
+        """The local subscriptions that cannot be declared yet, because their resource ID is not agreed.
+
+        Each is mapped to the log's latest serial number at the time of its creation. Liveliness tokens with a higher
+        serial number wait for it.
+        """
 
     def add(self, declaration: Declaration, *, common: bool = True) -> int:
-        """Send a declaration to current and future peers, and return its serial. `common` ones concern all nodes."""
+        """Add a declaration to the log sent to current and future peers, and return its serial number.
+
+        Some peers have asked to get only the declarations that concern them. They are sent this one only if `common` is
+        True.
+        """
         serial = self.log.add(declaration)
         if common:
             self._common.add(declaration, serial)
+            self._uris[serial] = self._uri(declaration)
+            self._by_uri.add(self._uris[serial], serial)
         self._resume(self._audience(common=common))
         return serial
 
     def record_declared(self, remote: PeerDeclarations, rid: int) -> None:
-        """Record that a peer was sent a resource outside of `log`, so that it learns of its withdrawal."""
+        """Record that a peer has been sent the definition of the resource `rid`.
+
+        When the resource is withdrawn, that peer is then told, even if it does not receive the whole declaration log.
+        A peer that runs zhe is not notified.
+        """
         remote.declared_rids.add(rid)
         self._declared_to.setdefault(rid, set()).add(remote.peer.index)
 
     def expect(self, subscription: int) -> None:
-        """Withhold later tokens until a subscription is declared or cancelled."""
+        """Register a local subscription that will be declared to peers once its resource ID is agreed.
+
+        Liveliness tokens that are declared after this call are not sent until the subscription is declared or
+        cancelled.
+        """
         self._expected[subscription] = self.log.last
 
     def stop_expecting(self, subscription: int) -> None:
-        """Undo `expect`."""
+        """Stop waiting for a local subscription to be announced, because it now has been or was cancelled.
+
+        Liveliness tokens announce a program's presence. Tokens that were declared after the subscription have waited
+        for it, and may now be sent.
+        """
         del self._expected[subscription]
         self._resume(self._audience(common=True))
 
     def send_last(self, remote: PeerDeclarations, declaration: Declaration) -> None:
-        """Send a declaration to one peer after all others, including the pending subscriptions."""
+        """Send a declaration to one peer, but only after all of this node's other declarations.
+
+        That includes the subscriptions that are still waiting for a resource ID.
+        """
         if earlier := remote.withheld.pop(BARRIER, None):
             self._actions.declare(remote.peer, [earlier])
         remote.withheld[BARRIER] = declaration
         self._resume([remote])
 
     def remove(self, serial: int, forget: Declaration) -> None:
-        """Remove a declaration, and send `forget` to the peers that have received it."""
+        """Withdraw the declaration with this serial number.
+
+        The withdrawal message `forget` is sent to each peer that has been sent the declaration.
+        """
         common = serial in self._common
+        withdrawal = withdrawal_of(self.log.entry(serial).declaration) if common else None
         self.replace(serial)
         if isinstance(forget, ForgetResource):
             common = False
             for index in self._declared_to.pop(forget.rid, ()):
                 self._withdraw(self._remotes[index], forget)
         for remote in self._audience(common=common):
-            if remote.withheld.pop(serial, None) is None and remote.cursor >= serial:
+            is_hidden = remote.peer.device and withdrawal not in remote.told
+            if remote.withheld.pop(serial, None) is None and remote.cursor >= serial and not is_hidden:
                 self._actions.declare(remote.peer, [forget])
 
     def replace(self, serial: int) -> None:
-        """Remove a declaration silently, because another one supersedes it."""
+        """Remove the declaration with this serial number from the log, without sending a withdrawal.
+
+        Use this when a newer declaration will replace it at the peers.
+        """
         self.log.remove(serial)
         if serial in self._common:
             self._common.remove(serial)
+            self._by_uri.remove(self._uris.pop(serial), serial)
 
     def add_peer(self, remote: PeerDeclarations) -> None:
-        """Send the log to a peer that is new or has missed a definition, and wait for its acknowledgement."""
+        """Start sending a peer the declarations of this node that it lacks.
+
+        This is called for a new peer, and for a peer that has missed a resource definition.
+        """
         self._behind[remote.peer.index] = None
         self._catching_up[remote.peer.index] = None
         self._actions.defer(self.advance)
 
+    def widen(self, remote: PeerDeclarations) -> None:
+        """Handle a device gaining permissions: schedule sending it the declarations that it may now see."""
+        self._found.pop(remote.peer.index, None)
+        if remote.cursor and not remote.peer.zhe:
+            self._widened[remote.peer.index] = None
+
     def remove_peer(self, remote: PeerDeclarations) -> None:
         """Stop sending to a peer."""
+        self._widened.pop(remote.peer.index, None)
+        self._found.pop(remote.peer.index, None)
         self._behind.pop(remote.peer.index, None)
         self._catching_up.pop(remote.peer.index, None)
         for rid in remote.declared_rids:
             self._declared_to[rid].discard(remote.peer.index)
 
     def due(self, now: float) -> float:
-        """Return the time of the next check."""
+        """Return when to check again whether peers have been sent, and have acknowledged, all declarations."""
+        if self._widened:
+            return now
         active = any(not self._remotes[index].peer.suspended for index in self._catching_up)
         return now + POLL_INTERVAL if active else inf
 
     def advance(self, now: float) -> None:
-        """Continue sending to the peers whose window has space."""
+        """Send more of this node's declarations to the peers that lack some, as far as their windows allow."""
         with self._routing.lock:
-            self._advance(now)
+            for index in list(self._behind):
+                if self._send(self._remotes[index], now):
+                    del self._behind[index]
+
+    def _uri(self, declaration: Declaration) -> str:
+        """Return the URI or pattern of a declaration, which decides which devices may need to see it.
+
+        If the declaration has only a numeric ID whose URI could change later, return `**`, which matches every URI.
+        """
+        match declaration:
+            case ResourceDeclaration(uri=uri) | SelectionDeclaration(query=uri) | TokenDeclaration(uri=uri):
+                return uri
+            case SubscriberDeclaration(rid=rid) if (definition := self.definition(rid)) and definition.chosen:
+                return definition.uri
+            case _:
+                return "**"
+
+    def _concerning(self, device: Device, after: int = 0) -> Iterator[LogEntry]:
+        """Iterate over the log entries whose URIs overlap what a device may publish or subscribe to.
+
+        Only entries with a serial number above `after` are included. Entries that are removed during the iteration are
+        skipped.
+        """
+        patterns = {*device.publish.patterns, *device.subscribe.patterns}
+        serials = {serial for pattern in patterns for serial in self._by_uri.matching(pattern)}
+        return (self._common.entry(serial) for serial in sorted(serials) if serial > after and serial in self._common)
 
     def _audience(self, *, common: bool) -> list[PeerDeclarations]:
         return [*self._routing.complete.values(), *(self._routing.selective.values() if common else ())]
@@ -203,15 +315,19 @@ class DeclarationSender:
         self._behind.update((remote.peer.index, None) for remote in remotes if remote.peer.announced)
         self._actions.defer(self.advance)
 
-    def _advance(self, now: float) -> None:
-        for index in list(self._behind):
-            if self._send(self._remotes[index], now):
-                del self._behind[index]
-        for index in [each for each in self._catching_up if each not in self._behind]:
+    def housekeep(self, now: float) -> None:
+        """Send more of this node's declarations to the peers that lack some.
+
+        Mark a new peer as caught up once it has acknowledged all the declarations that this node already had.
+        """
+        # A device may gain the right to see the whole log, so a whole fleet at once would stall the node.
+        self._behind.update(islice(self._widened.items(), 1))
+        self.advance(now)
+        for index in [catching_up for catching_up in self._catching_up if catching_up not in self._behind]:
             remote = self._remotes[index]
             barrier = self._catching_up[index] or self._host.mark(remote.peer, now, unicast=True)
             self._catching_up[index] = barrier
-            if barrier.passed() and not remote.peer.suspended:
+            if not remote.peer.suspended and barrier.passed():
                 remote.caught_up = True
                 remote.unconfirmed.clear()
                 del self._catching_up[index]
@@ -219,18 +335,48 @@ class DeclarationSender:
                 self.on_caught_up(remote)
 
     def _send(self, remote: PeerDeclarations, now: float) -> bool:
-        """Send as much of the log as fits, and return whether the peer has been sent all of it."""
-        log = self.log if remote.peer.wants_all else self._common
+        """Send a peer further declarations while its transmit window has space.
+
+        Return whether the peer has now been sent the whole declaration log.
+        """
+        if remote.peer.device and remote.peer.index in self._widened:
+            del self._widened[remote.peer.index]
+            self._send_hidden(remote, remote.peer.device, now)
         while self._host.has_room(remote.peer):
-            entries = [] if remote.peer.zhe else log.after(remote.cursor, self._settings.batch)
+            entries = [] if remote.peer.zhe else self._next_entries(remote)
             if not entries:
                 remote.cursor = self.log.last
                 self._send_withheld(remote, now)
                 return True
-            remote.withheld.update(each for each in entries if isinstance(each.declaration, TokenDeclaration))
-            self._transmit(remote, [each.declaration for each in entries if each.serial not in remote.withheld], now)
+            self._send_entries(remote, entries, now)
             remote.cursor = entries[-1].serial
         return False
+
+    def _next_entries(self, remote: PeerDeclarations) -> list[LogEntry]:
+        peer, batch = remote.peer, self._settings.batch
+        if found := list(islice(self._found.get(peer.index, ()), batch)):
+            return found
+        log = self.log if peer.wants_all else self._common
+        entries = log.after(remote.cursor, batch)
+        if peer.device is None or len(entries) < batch:
+            return entries
+        self._found[peer.index] = self._concerning(peer.device, remote.cursor)
+        return list(islice(self._found[peer.index], batch))
+
+    def _send_entries(self, remote: PeerDeclarations, entries: Sequence[LogEntry], now: float) -> None:
+        remote.withheld.update(entry for entry in entries if isinstance(entry.declaration, TokenDeclaration))
+        self._transmit(remote, [entry.declaration for entry in entries if entry.serial not in remote.withheld], now)
+
+    def _send_hidden(self, remote: PeerDeclarations, device: Device, now: float) -> None:
+        """Send a device the declarations that were withheld from it before it gained permissions.
+
+        They pass through the usual permission check again, so it gets only those that it may now see.
+        """
+        definitions = (self.definition(rid) for rid in remote.declared_rids if (ForgetResource, rid) not in remote.told)
+        self._transmit(remote, [definition.declaration() for definition in definitions if definition], now)
+        passed = (entry for entry in self._concerning(device) if entry.serial <= remote.cursor)
+        hidden = [entry for entry in passed if withdrawal_of(entry.declaration) not in remote.told]
+        self._send_entries(remote, hidden, now)
 
     def _send_withheld(self, remote: PeerDeclarations, now: float) -> None:
         limit = next(iter(self._expected.values()), inf)
@@ -241,21 +387,21 @@ class DeclarationSender:
         if declarations:
             offered = self._host.agreement(remote.peer).offered
             needed = declarations if remote.peer.wants_all else self._with_definitions(remote, declarations)
-            messages = [self._message(remote, each) for each in needed]
+            messages = [self._message(remote, declaration) for declaration in needed]
             self._host.send(remote.peer, [message for message in messages if not needed_for(message) & ~offered], now)
 
     def _with_definitions(self, remote: PeerDeclarations, declarations: Sequence[Declaration]) -> Iterator[Declaration]:
-        """Put the definitions that a peer lacks before the declarations that refer to them."""
-        for each in declarations:
-            if isinstance(each, ResourceDeclaration):
-                self.record_declared(remote, each.rid)
-            elif isinstance(each, (SubscriberDeclaration, BindingDeclaration)):
-                rid = each.old if isinstance(each, BindingDeclaration) else each.rid
+        """Yield the declarations, each preceded by the definition of its resource ID if the peer lacks that."""
+        for declaration in declarations:
+            if isinstance(declaration, ResourceDeclaration):
+                self.record_declared(remote, declaration.rid)
+            elif isinstance(declaration, (SubscriberDeclaration, BindingDeclaration)):
+                rid = declaration.old if isinstance(declaration, BindingDeclaration) else declaration.rid
                 # An offer of it may still be queued, so it does not count.
                 if (rid not in remote.declared_rids or rid in remote.awaited) and (definition := self.definition(rid)):
                     self.record_declared(remote, rid)
                     yield definition.declaration()
-            yield each
+            yield declaration
 
     def _message(self, remote: PeerDeclarations, declaration: Declaration) -> Declare:
         if isinstance(declaration, SubscriberDeclaration) and self._may_be_refused(declaration.rid):

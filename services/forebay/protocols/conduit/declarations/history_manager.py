@@ -1,8 +1,12 @@
-"""Retains the recent samples of local publishers and replays them to late subscribers that request history.
+"""Retains the recent samples of local publishers, and replays them to new subscribers on request.
 
-Matching publishers wait during a replay to a peer. First the peer acknowledges (and discards) the live samples already
-sent. Then it is sent the retained samples and an end marker. Live samples resume once it has acknowledged those. This
-preserves order and avoids duplicates.
+While samples are replayed to a peer, the publishers that match its subscription are paused. This keeps samples in order
+and avoids duplicates. A replay has three steps:
+
+- This node waits until the peer has acknowledged the live samples that were already sent. The new subscription does not
+  receive those.
+- It sends the retained samples, followed by an end marker.
+- Once the peer has acknowledged the replay, the publishers continue.
 """
 
 from __future__ import annotations
@@ -14,6 +18,7 @@ from typing import TYPE_CHECKING
 from forebay.protocols.conduit.declarations.peer_declarations import PUSHING
 from forebay.protocols.conduit.declarations.sample_history import RetainedSamples, SampleHistory
 from forebay.protocols.conduit.subscribers import Delivery, deliver
+from forebay.protocols.conduit.uri.pattern import matches
 from forebay.protocols.conduit.wire.extras import Extra
 from forebay.protocols.conduit.wire.messages import Data
 from forebay.protocols.conduit.wire.properties import Durability
@@ -29,6 +34,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.declarations.resource_definer import Definition
     from forebay.protocols.conduit.declarations.routing_table import RoutingTable
     from forebay.protocols.conduit.declarations.settings import DeclarationSettings
+    from forebay.protocols.conduit.device import Right
     from forebay.protocols.conduit.subscribers import Subscription
 
 POLL_INTERVAL = 0.002
@@ -36,19 +42,30 @@ POLL_INTERVAL = 0.002
 
 
 class _ReplayState:
-    """Progress of the replay to a peer's subscription."""
+    """The progress of sending retained samples to a peer's new subscription."""
 
     __slots__ = ("barrier", "definitions")
 
     def __init__(self) -> None:
         self.definitions: list[Definition] | None = None
-        """The persistent resources to replay. They may have no publisher, so they are defined for the replay."""
+        """The ID definitions of the persistent resources whose samples are replayed; None until they are made.
+
+        A persistent resource keeps its samples after its publisher has gone, and may then have no ID. So the replay
+        defines the IDs that it needs.
+        """
         self.barrier: Barrier | None = None
-        """What the peer must acknowledge next."""
+        """Tracks the peer's acknowledgement of what it has been sent so far.
+
+        The replay of past samples takes its next step only after that acknowledgement. It is None before a step has
+        started to wait.
+        """
 
 
 class _LocalReplay:
-    """The handler of a local subscription. It refuses live samples until the retained ones are delivered."""
+    """Stands in for a new local subscription's handler while retained samples are replayed to it.
+
+    It refuses live samples until the replay is finished, so that they arrive after the retained ones.
+    """
 
     def __init__(self, subscription: Subscription, deliveries: deque[Delivery]) -> None:
         self.subscription = subscription
@@ -63,7 +80,10 @@ class _LocalReplay:
 
 
 class HistoryManager:
-    """The histories of the local publishers and of persistent resources, and the replays in progress."""
+    """Keeps the recent samples of local publishers, and replays them to subscribers that join later.
+
+    For persistent resources, the samples are kept even after their publishers have closed.
+    """
 
     def __init__(
         self,
@@ -82,19 +102,23 @@ class HistoryManager:
         self._actions = actions
         self._host = host
         self._depths: dict[int, list[int]] = {}
-        """The `history` settings of each resource's publishers."""
+        """For each resource ID, how many recent samples each of its publishers keeps for late subscribers."""
         self._histories: dict[int, SampleHistory] = {}
         self._catching_up: dict[RemoteSubscription, _ReplayState] = {}
         self._local: dict[int, _LocalReplay] = {}
-        """Unfinished replays, by subscription number."""
+        """The unfinished replays of past samples to new subscribers on this node, by subscription number."""
 
     def publish(self, settings: PublisherSettings) -> None:
-        """Register a publisher."""
+        """Record how many recent samples a new local publisher wants kept for subscribers that join later."""
         if settings.history:
             self._depths.setdefault(settings.rid, []).append(settings.history)
 
     def unpublish(self, settings: PublisherSettings) -> None:
-        """Unregister a publisher. A resource's history is discarded with the last publisher that adds to it."""
+        """Unregister a publisher.
+
+        The retained samples of its resource are discarded if no remaining publisher of that resource retains samples.
+        Those of a persistent resource are kept.
+        """
         rid = settings.rid
         if settings.history:
             self._depths[rid].remove(settings.history)
@@ -105,12 +129,19 @@ class HistoryManager:
             self._histories.pop(rid, None)
 
     def is_persistent(self, rid: int) -> bool:
-        """Return whether a resource is persistent. It stays so while it has retained samples."""
+        """Return whether a resource's samples are retained even after its publishers have gone.
+
+        That is the case if the resource is declared as persistent, or if such samples are still stored for its URI.
+        """
         targets = self._own.targets(rid)
         return targets.durability is Durability.PERSISTENT or targets.uri in self.retained.histories
 
     def keep(self, rid: int, samples: Sequence[bytes], *, requested: bool = True) -> None:
-        """Retain samples if their publisher has `requested` that, or if the resource is transient or persistent."""
+        """Keep newly written samples of the resource `rid` for subscribers that join later.
+
+        They are kept if their publisher has `requested` that, or if the resource's durability is transient or
+        persistent.
+        """
         targets = self._own.targets(rid)
         durable = targets.durability or targets.uri in self.retained.histories
         if not (samples and (durable or requested)):
@@ -125,7 +156,11 @@ class HistoryManager:
         self._histories[rid].keep(samples, depth)
 
     def begin(self, subscription: RemoteSubscription, before: RemoteSubscription | None) -> None:
-        """Start a replay for a new subscription, unless `before`, the one it replaces, already received history."""
+        """Start replaying past samples to a peer's new subscription, if it has asked for them.
+
+        `before` is the earlier subscription that the new one replaces, or None. If `before` has already received the
+        past samples, they are not sent again.
+        """
         served = before is not None and before.history and not before.catching_up
         agreed = Extra.HISTORY in self._host.agreement(subscription.peer).offered
         if subscription.history and subscription.pushed and agreed and not served:
@@ -133,17 +168,38 @@ class HistoryManager:
             self._catching_up[subscription] = _ReplayState()
             self._actions.wake()
 
+    def has_missed(self, subscription: RemoteSubscription, before: Right, after: Right) -> bool:
+        """Return whether a device was denied retained samples that its new permissions allow it to read.
+
+        Only samples that match `subscription` count. `before` and `after` are the device's old and new permission to
+        subscribe.
+        """
+        if not (subscription.history and subscription.pushed and (subscribed := self._uri(subscription))):
+            return False
+        for pattern in set(after.patterns).difference(before.patterns):
+            persistent = [(0, uri) for uri in self.retained.matching(pattern)]
+            if any(
+                matches(subscribed, uri) and not before.covers(uri)
+                for _, uri, _ in self._matching(0, pattern, persistent)
+            ):
+                return True
+        return False
+
     def forget(self, subscription: RemoteSubscription) -> None:
-        """End the replay to a subscription."""
+        """Stop replaying past samples to a peer's subscription, and release the resource IDs used for that."""
         replay = self._catching_up.pop(subscription, None)
         for definition in (replay and replay.definitions) or ():
             self._own.undefine(definition.number)
 
     def begin_local(self, subscription: Subscription, uri: str) -> Subscription:
-        """Start a replay for a new local subscription, and return the subscription to register in its place."""
+        """Start replaying retained samples to a new local subscription, if it has requested them.
+
+        Return the subscription to register. If there are samples to replay, it is a copy whose handler refuses live
+        samples until the replay is finished.
+        """
         if not subscription.history or subscription.mode not in PUSHING:
             return subscription
-        persistent = [(self._own.rid(each) or 0, each) for each in self.retained.matching(uri)]
+        persistent = [(self._own.rid(name) or 0, name) for name in self.retained.matching(uri)]
         deliveries = deque(
             Delivery(self._own_id, rid, name, samples)
             for rid, name, history in self._matching(subscription.rid, uri, persistent)
@@ -157,11 +213,14 @@ class HistoryManager:
         return subscription._replace(handler=replay)
 
     def forget_local(self, number: int) -> None:
-        """Cancel the replay to a local subscription."""
+        """Stop replaying past samples to the subscription on this node that has this number."""
         self._local.pop(number, None)
 
     def deliver_local(self) -> None:
-        """Deliver retained samples to the local subscriptions that accept them. Call it without the lock."""
+        """Continue replaying retained samples to new local subscriptions, until each refuses or has them all.
+
+        The caller must not hold the lock that guards the declarations.
+        """
         for number, replay in list(self._local.items()):
             waiting = replay.deliveries
             while waiting and number in self._local:
@@ -174,7 +233,7 @@ class HistoryManager:
                 self.forget_local(number)
 
     def housekeep(self, now: float) -> None:
-        """Advance the replays to peers."""
+        """Take the next step in each unfinished replay of past samples to a peer's new subscription."""
         for subscription, replay in list(self._catching_up.items()):
             if subscription.peer.suspended:
                 continue
@@ -195,8 +254,8 @@ class HistoryManager:
                 subscription.replayed, replay.barrier = True, None
 
     def due(self, now: float) -> float:
-        """Return the time at which `housekeep` or `deliver_local` next has work."""
-        active = self._local or any(not each.peer.suspended for each in self._catching_up)
+        """Return the time at which to continue replaying past samples to new subscribers, or infinity."""
+        active = self._local or any(not subscription.peer.suspended for subscription in self._catching_up)
         return now + POLL_INTERVAL if active else inf
 
     def _uri(self, subscription: RemoteSubscription) -> str:
@@ -205,27 +264,31 @@ class HistoryManager:
     def _mark(self, subscription: RemoteSubscription, definitions: list[Definition], now: float) -> Barrier | None:
         # The peer needs the resource definitions first.
         remote = self._routing.remotes[subscription.peer.index]
-        ready = remote.caught_up and all(each.status is not None for each in definitions)
+        ready = remote.caught_up and all(definition.status is not None for definition in definitions)
         return self._host.mark(subscription.peer, now) if ready else None
 
     def _matching(
         self, rid: int, uri: str, persistent: Sequence[tuple[int, str]]
     ) -> Iterator[tuple[int, str, SampleHistory]]:
-        """Yield the ID, URI and history of each resource that matches a subscription, then of `persistent`."""
+        """Yield the ID, URI and retained samples of each resource that has the ID `rid` or matches `uri`.
+
+        Persistent resources are stored separately, and the caller lists the wanted ones in `persistent` as (ID, URI)
+        pairs. Those that have retained samples are yielded last.
+        """
         resources = self._routing.names.resources
-        for each in sorted({rid, *(resources.matching(uri) if uri else ())} & self._histories.keys()):
-            yield each, self._own.uri(each), self._histories[each]
-        for each, name in persistent:
+        for matched in sorted({rid, *(resources.matching(uri) if uri else ())} & self._histories.keys()):
+            yield matched, self._own.uri(matched), self._histories[matched]
+        for persistent_rid, name in persistent:
             if name in self.retained.histories:
-                yield each, name, self.retained.histories[name]
+                yield persistent_rid, name, self.retained.histories[name]
 
     def _send_history(self, subscription: RemoteSubscription, definitions: list[Definition]) -> None:
-        persistent = [(each.rid, each.uri) for each in definitions if not each.status]
+        persistent = [(definition.rid, definition.uri) for definition in definitions if not definition.status]
         # A peer-local ID says nothing about this node's resource with the same number.
         rid = 0 if subscription.peer_local else subscription.rid
         for prid, _, history in self._matching(rid, self._uri(subscription), persistent):
             latest = history.latest(subscription.history)
-            self._actions.send(subscription.peer, *(_sample(subscription.rid, prid, each) for each in latest))
+            self._actions.send(subscription.peer, *(_sample(subscription.rid, prid, payload) for payload in latest))
         self._actions.send(subscription.peer, _sample(subscription.rid, 0, b""))
 
 

@@ -1,4 +1,7 @@
-"""Checks what a device sends against its rights. Whatever has no rule here is refused."""
+"""Checks a device's incoming messages against its permissions to publish and subscribe.
+
+A message is refused unless a rule in this module allows it.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +46,10 @@ FORBIDDEN_QUERY = b"outside the rights of this device"
 
 
 class InboundFilter:
-    """The rules for a device's samples, messages and declarations. Each refusal is reported."""
+    """Checks the samples, declarations and other messages from a device against its permissions.
+
+    Each violation is reported as a problem with that peer.
+    """
 
     def __init__(self, names: IdResolver, own: OwnDeclarations, actions: DeferredActions) -> None:
         self._names = names
@@ -81,8 +87,12 @@ class InboundFilter:
     def confine(
         self, remote: PeerDeclarations, device: Device, declaration: Declaration, *, committed: bool
     ) -> Declaration | None:
-        """Return a declaration without the parts that would affect other peers, or None if it is refused."""
+        """Check a device's declaration against its permissions, and return None if it is refused.
+
+        Otherwise return it without the options that would affect other peers, such as durability or a global ID.
+        """
         if not self._allows(remote, device, declaration, committed=committed):
+            remote.was_forbidden = True
             if committed and isinstance(declaration, (PublisherDeclaration, SubscriberDeclaration)):
                 self._notify(remote.peer, declaration.rid)
             return None

@@ -1,7 +1,8 @@
-"""Sends single declarations to the peers that do not get all of them, when they come to concern such a peer.
+"""Sends single declarations on demand to the peers that do not receive all of this node's declarations.
 
-Without this, N devices with a URI each would cost N * N exchanges, and would overflow the tables of zhe programs. A
-peer's refusal affects only that peer.
+If every declaration went to every peer, N devices with one URI each would need N * N exchanges. That would also
+overflow the tables of programs that use the zhe C library. If a peer refuses a declaration that is sent this way, other
+peers are not affected.
 """
 
 from __future__ import annotations
@@ -24,14 +25,17 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.wire.messages import Result
 
 _BOUND = frozenset({ResultStatus.CONFLICT, ResultStatus.AGAIN})
-"""Replies of a Forebay node that uses the ID itself, and has bound the committed definition to this node."""
+"""The error statuses with which a Forebay node says that it uses a resource ID for another URI.
+
+They do not count as a refusal, because that node still remembers what the ID means in this node's samples.
+"""
 
 
 class Offers:
-    """Offers each local resource to the peers that subscribe to it, and tracks their replies."""
+    """Sends each local resource's definition to the peers that subscribe to it, and tracks their replies."""
 
     def __init__(self, timeout: float, routing: RoutingTable, own: OwnDeclarations, actions: DeferredActions) -> None:
-        """Publishers wait for a peer's reply for at most `timeout` seconds."""
+        """Create the tracker. Publishers wait for a peer's reply for at most `timeout` seconds."""
         self._timeout = timeout
         self._routing = routing
         self._own = own
@@ -39,20 +43,31 @@ class Offers:
         self._deadlines: deque[tuple[float, Offer]] = deque()
 
     def subscribed(self, subscription: RemoteSubscription, uri: str) -> None:
-        """Offer the resources that match a peer's subscription, which is new or has just got its URI."""
+        """Send a peer the IDs and URIs of this node's resources that match one of its subscriptions.
+
+        This is called when the subscription is new, or when its URI has just become known.
+        """
         if subscription.peer.wants_all or subscription.peer.client:
             return
-        rids = self._routing.names.resources.matching(uri) if uri else []
+        rids = self._routing.resources_for(subscription.peer, uri)
         self._define(subscription, rids if subscription.peer_local else [subscription.rid, *rids])
 
     def defined(self, rid: int) -> None:
-        """Offer a resource that this node has defined or started to publish."""
+        """Send the definition of a local resource to the peers whose subscriptions match it.
+
+        Call this when this node has defined the resource or has started to publish it. Peers that receive all
+        declarations anyway are skipped.
+        """
         for subscription in self._routing.subscriptions(rid, self._own.uri(rid)):
             if not (subscription.peer.wants_all or subscription.peer.client):
                 self._define(subscription, [rid])
 
     def send(self, remote: PeerDeclarations, offers: Sequence[Offer]) -> None:
-        """Send each declaration in a transaction of its own. zhe closes the session rather than refuse otherwise."""
+        """Send declarations to a peer, each in its own transaction, so that the peer can refuse each one.
+
+        Outside of a transaction, a device that runs the zhe C library can refuse a declaration only by closing the
+        session.
+        """
         messages = []
         for offer in offers:
             if not remote.peer.zhe:
@@ -63,7 +78,10 @@ class Offers:
         self._actions.send(remote.peer, *messages)
 
     def answered(self, remote: PeerDeclarations, result: Result) -> None:
-        """Handle a peer's reply. Replies arrive in the order of the offers."""
+        """Handle a peer's acceptance or refusal of a declaration that was sent to it individually.
+
+        Replies arrive in the order in which the declarations were sent.
+        """
         if not remote.offers:
             return
         offer = remote.offers.popleft()
@@ -79,13 +97,13 @@ class Offers:
         self._actions.wake()
 
     def housekeep(self, now: float) -> None:
-        """Stop publishers from waiting for the replies that are overdue."""
+        """Mark the declarations that peers have not answered in time, so that publishers stop waiting for them."""
         while self.due() <= now:
             self._deadlines.popleft()[1].overdue = True
             self._routing.changed()
 
     def due(self) -> float:
-        """Return the time at which `housekeep` next has work."""
+        """Return the time at which a peer's reply to an individually sent declaration next becomes overdue."""
         deadlines = self._deadlines
         while deadlines and deadlines[0][1].answered:
             deadlines.popleft()
@@ -109,10 +127,15 @@ class Offers:
         if offers:
             self.send(remote, offers)
             self._routing.changed()
-            self._actions.defer(lambda now: self._deadlines.extend((now + self._timeout, each) for each in offers))
+            self._actions.defer(lambda now: self._deadlines.extend((now + self._timeout, offer) for offer in offers))
 
     def _needs(self, remote: PeerDeclarations, subscription: RemoteSubscription, rid: int) -> bool:
-        """Return whether a zhe program needs a definition. It refuses one for an ID that it uses without a URI."""
+        """Return whether a device that runs the zhe C library must be sent a resource's definition.
+
+        Only resources that this node publishes are sent. The IDs that the device has defined are left out. So is the ID
+        of `subscription` itself, because the device would refuse a definition for an ID that it already uses without a
+        URI.
+        """
         return rid in self._own.published and rid != subscription.rid and rid not in remote.resources
 
 

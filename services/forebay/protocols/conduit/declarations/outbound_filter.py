@@ -1,12 +1,14 @@
-"""Checks the messages for a device against its rights. Whatever has no rule here is withheld.
+"""Checks the messages that this node sends to a device against that device's permissions.
 
-Live samples do not pass through here. The routing table leaves a device out of the subscribers of a forbidden URI.
+A message is withheld unless a rule here allows it. Live samples are not checked here. For those, the routing table
+ignores a device's subscription if the device may not read the sample's URI.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from forebay.protocols.conduit.declarations.peer_declarations import withdrawal_of
 from forebay.protocols.conduit.wire.messages import (
     BindingDeclaration,
     Commit,
@@ -36,17 +38,24 @@ if TYPE_CHECKING:
 
 
 class OutboundFilter:
-    """The rules for what a device is told. Even a withdrawal is withheld, because an ID derives from its URI."""
+    """Decides which declarations and other messages a device may be sent.
+
+    The device is not even told that a forbidden declaration was withdrawn. That message contains only a numeric ID, but
+    IDs are computed from URIs, so it would reveal something about the URI.
+    """
 
     def __init__(self, names: IdResolver, own: OwnDeclarations) -> None:
         self._names = names
         self._own = own
 
     def allows(self, remote: PeerDeclarations, device: Device, message: Unnumbered) -> bool:
-        """Return whether a device may be sent a message, and record the declarations that it then knows."""
+        """Return whether a device's permissions allow sending it this message.
+
+        If the message has declarations, also record that the device has been told about them.
+        """
         match message:
             case Declare():
-                return all(self._allows_declaration(remote, device, each) for each in message.declarations)
+                return all(self._allows_declaration(remote, device, item) for item in message.declarations)
             case Data(prid=int(prid)):
                 # A sample from a history or a pull buffer, or their end.
                 return not prid or device.subscribe.covers(self._own.uri(prid) or remote.defined.get(prid, ""))
@@ -63,18 +72,16 @@ class OutboundFilter:
         match declaration:
             case Commit() | Result():
                 return True
-            case ResourceDeclaration(rid=rid, uri=uri):
-                return device.may_know(uri) and _tell(remote, ForgetResource, rid)
-            case SelectionDeclaration(sid=sid, query=uri):
-                return device.may_know(uri) and _tell(remote, ForgetSelection, sid)
+            case ResourceDeclaration(uri=uri) | SelectionDeclaration(query=uri):
+                return device.may_know(uri) and _tell(remote, declaration)
             case BindingDeclaration(new=sid):
-                return device.may_know(self._own.uri(sid)) and _tell(remote, ForgetSelection, sid)
+                return device.may_know(self._own.uri(sid)) and _tell(remote, declaration)
             case SubscriberDeclaration(rid=rid):
                 # A zhe program is asked for its own IDs.
                 uri = self._names.uri(rid, remote.ids) if remote.peer.zhe else self._own.uri(rid)
-                return device.publish.overlaps(uri) and _tell(remote, ForgetSubscriber, rid)
-            case TokenDeclaration(token=token, uri=uri):
-                return device.subscribe.covers(uri) and _tell(remote, ForgetToken, token)
+                return device.publish.overlaps(uri) and _tell(remote, declaration)
+            case TokenDeclaration(uri=uri):
+                return device.subscribe.covers(uri) and _tell(remote, declaration)
             case ForgetResource(number) | ForgetSelection(number) | ForgetSubscriber(number) | ForgetToken(number):
                 was_told = (type(declaration), number) in remote.told
                 remote.told.discard((type(declaration), number))
@@ -83,6 +90,6 @@ class OutboundFilter:
                 return False
 
 
-def _tell(remote: PeerDeclarations, withdrawal: type, number: int) -> bool:
-    remote.told.add((withdrawal, number))
+def _tell(remote: PeerDeclarations, declaration: Declaration) -> bool:
+    remote.told.add(withdrawal_of(declaration))
     return True

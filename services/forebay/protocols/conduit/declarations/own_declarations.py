@@ -1,4 +1,8 @@
-"""This node's own resources, selections, tokens, publishers and subscribers."""
+"""Keeps what this node itself has declared to its peers.
+
+That is its resources (URIs with a numeric ID), selections (URI patterns with an ID), liveliness tokens, publishers and
+subscribers.
+"""
 
 from __future__ import annotations
 
@@ -46,15 +50,18 @@ class OwnDeclarations:
     """The local declarations. Several publishers or subscribers of one resource appear to peers as one."""
 
     definer: ResourceDefiner
-    """Assigned after construction, because the definer calls back into this object."""
+    """The object that negotiates resource definitions with the peers.
+
+    This attribute is set after construction, because the definer itself calls methods of this object.
+    """
 
     def __init__(self, routing: RoutingTable, sender: DeclarationSender, actions: DeferredActions) -> None:
         self.ids: dict[int, str] = {}
-        """Patterns of the selections, by ID."""
+        """The URI patterns to which this node has assigned a numeric ID (a selection), by that ID."""
         self.subscriptions: dict[int, Subscription] = {}
         self.definitions: dict[int, Definition] = {}
         self.waiting: dict[Definition, list[Callable[[float], None]]] = {}
-        """Actions to run once a definition is settled."""
+        """Actions to run once the peers have accepted or refused a resource definition."""
         self._routing = routing
         self.sender = sender
         sender.definition = self.definition
@@ -70,14 +77,25 @@ class OwnDeclarations:
         self._qualities: Counter[tuple[int, bool]] = Counter()
         self._published_at: dict[int, int] = {}
         self.subscribed: dict[int, list[Subscription]] = {}
-        """The subscriptions by ID."""
+        """This node's subscriptions, grouped by the numeric ID of the URI or pattern that they subscribe to."""
+        self._options: dict[int, Counter[tuple[int, bool]]] = {}
+        """For each resource ID, a count of the local subscriptions by their options.
+
+        The key is a pair: how many past samples the subscription asks for, and whether it is durable.
+        """
         self._subscribed_at: dict[int, int] = {}
         self._by_uri: dict[str, Definition] = {}
         self._settled: dict[int, list[Definition]] = {}
-        """Successful definitions by ID. Compatible ones, such as with and without a durability, share an ID."""
+        """This node's resource definitions that the peers have accepted, by resource ID.
+
+        Compatible definitions, such as with and without a durability, share an ID.
+        """
 
     def define(self, rid: int | None, spec: ResourceSpec, now: float, *, shared: bool = False) -> Definition:
-        """Define a resource, or add a reference to an identical existing definition. See `Definition.shared`."""
+        """Start defining a resource, or add a reference to an identical existing definition, and return it.
+
+        With `shared`, it is sent to every Forebay peer, and not only to those with a matching subscription.
+        """
         known = self._by_uri.get(spec.uri)
         usable = known is not None and known.status in (None, 0) and (known.shared or not shared)
         if known is not None and usable and known.spec == spec and rid in (None, known.rid):
@@ -91,7 +109,11 @@ class OwnDeclarations:
         return definition
 
     def undefine(self, number: int) -> None:
-        """Drop a reference to a definition, and withdraw it with the last one. Raises `UnknownDeclarationError`."""
+        """Release one reference to the local resource definition with this number.
+
+        When the last reference is released, the definition is withdrawn from the peers. Raises
+        `UnknownDeclarationError`.
+        """
         definition = self.definitions.get(number)
         if definition is None:
             raise UnknownDeclarationError(f"resource {number} is not declared")
@@ -108,11 +130,15 @@ class OwnDeclarations:
             self._unsettle(definition)
 
     def definition(self, rid: int) -> Definition | None:
-        """Return a settled local definition of an ID, or None."""
+        """Return this node's definition of a resource ID if the peers have accepted it, or else None."""
         return next(iter(self._settled.get(rid, ())), None)
 
     def spec(self, uri: str) -> ResourceSpec:
-        """Return the definition that a bare URI refers to: the local one, a peer's, or else a default."""
+        """Return the properties, such as the QoS, to use for a resource that is given only by its URI.
+
+        They come from this node's definition of the URI if there is one, and otherwise from a peer's definition. If no
+        node has defined the URI, they are left unspecified.
+        """
         known = self._by_uri.get(uri)
         if known is not None and not known.status:
             return known.spec
@@ -123,30 +149,34 @@ class OwnDeclarations:
         return ResourceSpec(uri, UNSPECIFIED_QOS)
 
     def rid(self, uri: str) -> int | None:
-        """Return the settled ID of a URI, or None."""
+        """Return the resource ID that the peers have accepted for a URI, or None."""
         known = self._by_uri.get(uri)
         pending = known is not None and known.status is None
         return None if pending else next(iter(self._routing.names.resources.exactly(uri)), None)
 
     def settled(self, definition: Definition) -> None:
-        """Publish a definition that succeeded, and in any case run the actions waiting for it."""
+        """Handle the end of the negotiation of a resource ID with the peers.
+
+        If they accepted it, add it to this node's declarations. In either case, queue the callbacks that were waiting
+        for the result.
+        """
         if not definition.status:
             common = definition.shared or definition.rid in self.subscribed
             definition.serial = self.sender.add(definition.declaration(), common=common)
             self._settled.setdefault(definition.rid, []).append(definition)
             self._emit(DeclarationChange.DECLARED, DeclarationKind.RESOURCE, definition.rid, definition.uri)
-        for each in self.waiting.pop(definition, ()):
-            self._actions.defer(each)
+        for action in self.waiting.pop(definition, ()):
+            self._actions.defer(action)
         self._actions.defer(lambda _: definition.done(definition))
 
     def select(self, query: str, *, globally: bool) -> int:
-        """Declare a selection and return its ID."""
+        """Declare a selection, which is a numeric ID for the URI pattern `query`, and return that ID."""
         sid = self._free_id()
         self._keep(sid, query, SelectionDeclaration(sid, query, globally), globally=globally)
         return sid
 
     def bind(self, old: int, *, globally: bool) -> int:
-        """Declare and return an additional ID for the URI of `old`. Raises `UnknownDeclarationError`."""
+        """Declare and return an additional ID for the URI that the ID `old` has. Raises `UnknownDeclarationError`."""
         uri = self.uri(old)
         if not uri:
             raise UnknownDeclarationError(f"ID {old} is not defined: declare it first")
@@ -206,8 +236,11 @@ class OwnDeclarations:
             self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.PUBLISHER, rid, self.uri(rid))
 
     def check_mode(self, rid: int, mode: SubscriptionMode, period: Period | None) -> None:
-        """Raise `SettingError` if the resource is already subscribed to in another mode. Peers track only one."""
-        for other in self.subscribed.get(rid, ()):
+        """Raise `SettingError` if this node already subscribes to `rid` with another delivery mode or period.
+
+        Peers keep only one mode, such as push or pull, for all of a node's subscribers to a resource.
+        """
+        for other in self.subscribed.get(rid, ())[:1]:  # They all have the same mode.
             if (other.mode, other.period) != (mode, period):
                 raise SettingError(
                     f"mode is {mode.name}, but the node already subscribes to resource {rid} in mode "
@@ -222,9 +255,10 @@ class OwnDeclarations:
         self._routing.add_own(subscription, self.uri(rid))
         others = self.subscribed.setdefault(rid, [])
         others.append(subscription)
+        self._options.setdefault(rid, Counter())[subscription.history, subscription.durable] += 1
         if len(others) == 1:
             self._emit(DeclarationChange.DECLARED, DeclarationKind.SUBSCRIBER, rid, self.uri(rid))
-        self._announce(rid, others, others[:-1])
+        self._announce(rid)
 
     def unsubscribe(self, subscription: Subscription) -> None:
         """Unregister a subscription."""
@@ -232,12 +266,12 @@ class OwnDeclarations:
         del self.subscriptions[subscription.number]
         self._routing.remove_own(subscription)
         rest = self.subscribed[rid]
-        before = list(rest)
         rest.remove(subscription)
+        self._options[rid] -= Counter([(subscription.history, subscription.durable)])
         if rest:
-            self._announce(rid, rest, before)
+            self._announce(rid)
         else:
-            del self.subscribed[rid]
+            del self.subscribed[rid], self._options[rid]
             self._routing.close(rid)
             self.withdraw(rid)
             self._emit(DeclarationChange.FORGOTTEN, DeclarationKind.SUBSCRIBER, rid, self.uri(rid))
@@ -268,7 +302,10 @@ class OwnDeclarations:
         return serial is not None
 
     def _unsettle(self, definition: Definition) -> None:
-        """Remove a definition, and withdraw its ID unless another definition shares it."""
+        """Remove a local resource definition that the peers had accepted.
+
+        The peers are told to forget its ID, unless another local definition has the same ID.
+        """
         rid = definition.rid
         self._settled[rid].remove(definition)
         if self._settled[rid]:
@@ -294,12 +331,15 @@ class OwnDeclarations:
         self._routing.changed()
         self._emit(DeclarationChange.DECLARED, DeclarationKind.SELECTION, sid, query)
 
-    def _announce(self, rid: int, subscriptions: list[Subscription], before: list[Subscription]) -> None:
-        """Declare the combined subscription to peers, unless it is unchanged."""
-        declaration = _declaration(rid, subscriptions)
-        if before and _declaration(rid, before) == declaration and rid in self._subscribed_at:
-            return
+    def _announce(self, rid: int) -> None:
+        """Tell the peers that this node subscribes to the resource `rid`.
+
+        One declaration stands for all local subscriptions to it. Nothing is sent if that declaration has not changed.
+        """
+        declaration = _declaration(self.subscribed[rid][0], self._options[rid])
         if rid in self._subscribed_at:
+            if self.sender.log.entry(self._subscribed_at[rid]).declaration == declaration:
+                return
             # The new declaration supersedes the old one at peers that already have it.
             self.sender.replace(self._subscribed_at[rid])
         self._subscribed_at[rid] = self.sender.add(declaration)
@@ -312,10 +352,13 @@ def _use(settings: PublisherSettings) -> QosUser:
     return QosUser(OWN, DeclarationKind.PUBLISHER, settings.reliable)
 
 
-def _declaration(rid: int, subscriptions: list[Subscription]) -> SubscriberDeclaration:
-    """Combine subscriptions of the same mode into one declaration."""
-    history = max(each.history for each in subscriptions)
+def _declaration(first: Subscription, options: Counter[tuple[int, bool]]) -> SubscriberDeclaration:
+    """Build the one declaration that represents all local subscriptions to a resource.
+
+    It asks for the longest history of any of them, and is durable if any of them is.
+    """
+    history = max(history for history, _ in options)
     properties = [history_property(history)] if history else []
-    if any(each.durable for each in subscriptions):
+    if any(durable for _, durable in options):
         properties.append(durable_property())
-    return SubscriberDeclaration(rid, subscriptions[0].mode, subscriptions[0].period, tuple(properties))
+    return SubscriberDeclaration(first.rid, first.mode, first.period, tuple(properties))

@@ -1,4 +1,7 @@
-"""Per-peer declaration state: what the peer has declared, and how much of this node's log it has been sent."""
+"""What this node knows about each peer's declarations, such as its publishers and subscriptions.
+
+It also tracks which of this node's own declarations the peer has been sent.
+"""
 
 from __future__ import annotations
 
@@ -7,36 +10,62 @@ from dataclasses import dataclass
 from math import inf
 from typing import TYPE_CHECKING
 
-from forebay.protocols.conduit.wire.messages import PERIODIC, Period, SubscriptionMode
+from forebay.protocols.conduit.wire.messages import (
+    PERIODIC,
+    BindingDeclaration,
+    ForgetResource,
+    ForgetSelection,
+    ForgetSubscriber,
+    ForgetToken,
+    Period,
+    ResourceDeclaration,
+    SelectionDeclaration,
+    SubscriberDeclaration,
+    SubscriptionMode,
+    TokenDeclaration,
+)
 
 if TYPE_CHECKING:
     from forebay.protocols.conduit.declarations.declared_qos import DeclaredQos
     from forebay.protocols.conduit.session.peer import Peer
-    from forebay.protocols.conduit.wire.messages import Declaration, ResourceDeclaration, SubscriberDeclaration
+    from forebay.protocols.conduit.wire.messages import Declaration
 
 PUSHING = frozenset({SubscriptionMode.PUSH, SubscriptionMode.PUSH_AND_PULL})
-"""Modes in which samples are sent as they are written."""
+"""The subscription modes in which the publisher sends each sample as soon as it is written."""
 PULLING = frozenset({SubscriptionMode.PULL, SubscriptionMode.PERIODIC_PULL, SubscriptionMode.PUSH_AND_PULL})
 """Modes in which samples are buffered until they are pulled."""
 
 SUBSCRIPTION_COMMITS = 128
-"""First commit ID used for subscriptions. Lower IDs are used for resource definitions."""
+"""The lowest transaction ID that this node uses when it declares a subscription to a peer.
+
+Lower IDs are reserved for the transactions that define resources.
+"""
 LATE_COMMIT = 2 * SUBSCRIPTION_COMMITS - 1
-"""Reserved commit ID for a result that revokes an accepted subscription, identified by the result's resource."""
+"""The transaction ID of a reply that refuses a subscription which had already been accepted.
+
+Such a reply belongs to no open transaction. Its resource ID identifies the subscription.
+"""
 OFFER_COMMIT = LATE_COMMIT - 1
-"""Commit ID of all offers. Their replies are matched by order."""
+"""The transaction ID for every declaration that is sent to just one peer.
+
+Since all of them share this ID, the peer's replies are matched to them by order.
+"""
 BARRIER = 0
-"""Stands in for the resource ID or serial of an empty transaction, which has neither."""
+"""A dummy resource ID for an empty transaction, which a node sends only to get a reply from its peer.
+
+That reply shows that the peer's earlier declarations have arrived. The value also serves as a dummy serial number for
+such a reply while it waits to be sent, because it is not in the declaration log.
+"""
 
 
 @dataclass(slots=True, eq=False)
 class Offer:
-    """A declaration that was sent to one peer because it concerns that peer."""
+    """A declaration that was sent to one peer only, and whether that peer has answered it."""
 
     declaration: ResourceDeclaration | SubscriberDeclaration
     answered: bool = False
     overdue: bool = False
-    """Whether publishers have stopped waiting for the reply."""
+    """Whether the peer has failed to answer this declaration in time. Publishers then stop waiting for it."""
 
 
 class RemoteSubscription:
@@ -76,28 +105,42 @@ class RemoteSubscription:
         self.period = period if mode in PERIODIC else None
         self.qos = qos
         self.since = since
-        """Time of the declaration, from which the period counts."""
+        """The time at which the peer declared this subscription. A periodic delivery schedule counts from then."""
         self.kept: deque[tuple[int, bytes]] = deque(maxlen=max_kept)
-        """Buffered pairs of resource ID and payload."""
+        """The samples buffered for a pull or periodic subscription, as pairs of resource ID and payload."""
         self.history = history
-        """Number of recent samples per resource requested on subscribing."""
+        """How many past samples of each matching resource the peer asked to be sent when it subscribed."""
         self.durable = False
         """Whether the peer stores the samples before it acknowledges them."""
         self.replaced_at = -inf
-        """Time at which another durable subscription with the same pattern was last declared."""
+        """The time at which a possible replacement for this subscription last appeared.
+
+        A replacement is another durable subscription to the same URI pattern.
+        """
         self.peer_local = False
-        """Whether the ID has a different meaning for this peer than for others."""
+        """Whether the peer uses the subscription's resource ID for a different URI than other nodes do."""
         self.catching_up = False
-        """Whether the history replay is still in progress."""
+        """Whether this node is still replaying the past samples that the subscription asked for."""
         self.replayed = False
-        """Whether the retained samples were sent, so that any later sample that skips it leaves a gap."""
+        """Whether the retained samples have been sent to this subscription.
+
+        From then on, any live sample that is not sent to it counts as lost.
+        """
         self.asked: int | None = None
-        """Number of samples requested by a pull that is waiting for the periodic window."""
+        """Number of samples that the peer has asked to pull, while they wait for the next delivery period."""
 
     @property
     def pushed(self) -> bool:
         """Whether samples are sent as they are written."""
         return self.mode in PUSHING
+
+    @property
+    def has_own_uri(self) -> bool:
+        """Whether the subscription's numeric ID is a selection, or has a meaning specific to its peer.
+
+        Its URI then comes from that peer's declarations, and not from the resource table that all nodes share.
+        """
+        return self.peer_local or self.rid < 0
 
     @property
     def keeps(self) -> bool:
@@ -135,70 +178,133 @@ class PeerDeclarations:
         "told",
         "unconfirmed",
         "unwanted",
+        "was_forbidden",
         "withheld",
     )
 
-    def __init__(self, peer: Peer, *, gives_history: bool) -> None:
+    def __init__(self, peer: Peer, *, gives_history: bool) -> None:  # noqa: PLR0915 (one per field)
         self.peer = peer
         self.gives_history = gives_history
-        """Whether the peer supports history. Local subscriptions that request it get no live samples before it."""
+        """Whether the peer can replay retained samples to new subscribers.
+
+        Local subscriptions that request a replay get no live samples from this peer until it has finished.
+        """
         self.opened: set[int] = set()
-        """Resource IDs of the local subscriptions that have received this peer's history."""
+        """The resource IDs for which this peer has finished replaying past samples to local subscribers."""
         self.resources: set[int] = set()
         self.publishers: dict[int, DeclaredQos] = {}
         self.subscriptions: dict[int, RemoteSubscription] = {}
         self.ids: dict[int, str] = {}
-        """URIs of the peer's selections, bindings and peer-local resource IDs."""
+        """The URI or pattern of each numeric ID whose meaning is specific to this peer.
+
+        These are its selections (IDs for patterns), its bindings (aliases), and resource IDs that mean another URI on
+        other nodes.
+        """
         self.tokens: dict[int, str] = {}
         """URIs of the peer's liveliness tokens, by number."""
         self.tokens_hidden = True
-        """Whether the tokens are withheld from the application, because samples would not reach the peer now."""
+        """Whether the application is told that this peer's liveliness tokens are absent.
+
+        That is the case while samples would not reach the peer.
+        """
         self.globals: set[int] = set()
-        """The entries of `ids` that are valid for all nodes."""
+        """The IDs of the peer's selections and bindings that it has declared as valid for all nodes."""
         self.pending: list[Declaration] = []
-        """Declarations waiting for a commit."""
+        """The declarations in the peer's open transaction. They take effect when the peer commits it."""
         self.overflowed = False
         """Whether the current transaction exceeded the size limit."""
         self.cursor = 0
-        """Serial of the last log entry sent to the peer."""
+        """How far the peer has been sent this node's declarations.
+
+        The value is the serial number of the last one that it was sent.
+        """
         self.caught_up = False
         """Whether the peer has acknowledged the declarations that existed when its session started."""
         self.unconfirmed: set[int] = set()
-        """Resource IDs that this node defined while the peer did not answer. The peer cannot resolve them yet."""
+        """The resource IDs that this node defined without waiting for this peer, because it did not answer.
+
+        The peer does not know yet which URIs they stand for.
+        """
         self.withheld: dict[int, Declaration] = {}
-        """Tokens, by serial, and a barrier result that follow the rest of the log and all pending subscriptions."""
+        """The declarations that are delayed until the peer has been sent all others, by serial number.
+
+        These are liveliness tokens, which must follow the subscriptions. There may also be one reply that tells the
+        peer that it has been sent all declarations.
+        """
         self.synchronized: bool | None = None
-        """Whether the peer has answered this node's barrier; None if none was sent."""
+        """Whether the peer has confirmed that it has sent this node all of its declarations.
+
+        It is None until this node has asked for that confirmation.
+        """
         self.commits: dict[int, int] = {}
-        """Resource IDs of the subscription transactions awaiting the peer's reply, by commit ID."""
+        """The subscriptions that this node has declared to the peer, and that await its reply.
+
+        Each entry maps the ID of the declaring transaction to the subscribed resource ID.
+        """
         self.offers: deque[Offer] = deque()
-        """Offers that the peer has not answered, in order."""
+        """The declarations that were sent to just this peer and still await its reply, oldest first."""
         self.defined: dict[int, str] = {}
-        """URIs of the resources that were offered."""
+        """The URIs of the resource definitions that were sent to this peer individually."""
         self.awaited: dict[int, Offer] = {}
-        """The unanswered offers of resources, by ID. The peer cannot resolve them yet."""
+        """The resource definitions that were sent to this peer and still await its reply, by resource ID.
+
+        Until it replies, the peer may not know which URIs those IDs stand for.
+        """
         self.refused: set[int] = set()
-        """IDs of the offered resources that the peer has refused."""
+        """IDs of the resources whose definitions the peer has refused."""
         self.declared_rids: set[int] = set()
-        """IDs of all local resources that were sent to a peer that does not get every declaration."""
+        """The IDs of the local resources whose definitions this peer has been sent.
+
+        This is needed for peers that receive only some of this node's declarations.
+        """
         self.subscribed: set[int] = set()
-        """IDs that this node has subscribed to at a zhe program."""
+        """If the peer runs zhe, the resource IDs for which this node has sent it a subscription."""
         self.unwanted: dict[int, str] = {}
-        """URIs of the IDs that a zhe program may publish, and that this node does not subscribe to."""
+        """The resources that this peer may publish, but for which this node has no subscriber.
+
+        The dictionary maps each resource ID to its URI. It is used only for peers that run zhe, a C library for small
+        devices.
+        """
         self.told: set[tuple[type, int]] = set()
-        """For a device, the withdrawals that it may be sent, because it was sent their declarations."""
+        """The declarations that this peer has been sent, if it is a device with limited permissions.
+
+        The device is told about a withdrawal only if it was told about the declaration.
+        """
+        self.was_forbidden = False
+        """For a device, whether one of its declarations was refused because it is outside of its rights."""
         self._commits = 0
 
     def holds_back(self, rid: int, history: int) -> bool:
-        """Return whether a local subscription is still waiting for this peer's history."""
+        """Return whether a local subscription must skip this peer's live samples, because it awaits a replay.
+
+        `rid` is the subscription's resource ID, and `history` the number of retained samples that it has requested.
+        """
         return bool(history) and self.gives_history and rid not in self.opened
 
     def __len__(self) -> int:
         return len(self.resources) + len(self.publishers) + len(self.subscriptions) + len(self.ids) + len(self.tokens)
 
     def commit(self, rid: int) -> int:
-        """Allocate a commit ID for a subscription transaction, cycling through the upper half of the range."""
+        """Allocate a transaction ID for telling this peer that the node subscribes to the resource `rid`.
+
+        Return the ID, by which the peer's reply is recognized.
+        """
         commit_id = SUBSCRIPTION_COMMITS + self._commits % (OFFER_COMMIT - SUBSCRIPTION_COMMITS)
         self._commits += 1
         self.commits[commit_id] = rid
         return commit_id
+
+
+def withdrawal_of(declaration: Declaration) -> tuple[type, int]:
+    """Return the message type and the ID with which a declaration is withdrawn."""
+    match declaration:
+        case ResourceDeclaration(rid=rid):
+            return ForgetResource, rid
+        case SelectionDeclaration(sid=sid) | BindingDeclaration(new=sid):
+            return ForgetSelection, sid
+        case SubscriberDeclaration(rid=rid):
+            return ForgetSubscriber, rid
+        case TokenDeclaration(token=token):
+            return ForgetToken, token
+        case _:
+            raise TypeError(f"a device is never sent a {type(declaration).__name__}")

@@ -6,11 +6,13 @@ from math import inf
 from threading import RLock
 from typing import TYPE_CHECKING, Generic, NamedTuple, Protocol, TypeVar
 
+from forebay.protocols.conduit.conduits.discards import LOCAL
 from forebay.protocols.conduit.declarations.durable_patterns import DurablePatterns
 from forebay.protocols.conduit.declarations.peer_declarations import PUSHING
 from forebay.protocols.conduit.declarations.resources import OWN, IdResolver, QosUsage
 from forebay.protocols.conduit.subscribers import Recipients
 from forebay.protocols.conduit.uri.index import UriIndex
+from forebay.protocols.conduit.uri.pattern import matches
 from forebay.protocols.conduit.uri.syntax import uri_error
 from forebay.protocols.conduit.wire.messages import Data, SubscriptionMode
 from forebay.protocols.conduit.wire.properties import Durability
@@ -38,19 +40,28 @@ S = TypeVar("S", bound=HasResourceId)
 
 
 class MatchIndex(Generic[S]):
-    """Subscriptions indexed by ID and URI. The cost of a lookup is proportional to its result.
+    """An index that finds subscriptions by resource ID or by URI.
 
-    An ID may be subscribed to before it is defined. The subscription is indexed by URI as soon as there is one.
+    A lookup takes time proportional to the number of subscriptions found.
+
+    A subscription may name an ID whose URI is not known yet. It is added to the URI index once that ID is defined.
     """
 
     def __init__(self) -> None:
         self._by_rid: dict[int, list[S]] = {}
         self._by_uri: UriIndex[S] = UriIndex()
         self._selected: dict[S, str] = {}
-        """URIs of the subscriptions to selections and to peer-local IDs."""
+        """The URI or pattern of each subscription that cannot be looked up by resource ID.
+
+        Such a subscription's ID either stands for a pattern (a selection), or has this meaning at only one peer.
+        """
 
     def add(self, subscription: S, uri: str, *, peer_local: bool = False) -> None:
-        """Add a subscription. `uri` is empty if unknown; `peer_local` means that the ID is specific to its peer."""
+        """Add a subscription to the index.
+
+        `uri` is its URI or pattern, or empty if that is not known yet. Pass `peer_local` if its resource ID has this
+        meaning only at the subscribing peer.
+        """
         if subscription.rid >= 0 and not peer_local:
             self._by_rid.setdefault(subscription.rid, []).append(subscription)
         else:
@@ -76,20 +87,25 @@ class MatchIndex(Generic[S]):
             self._by_uri.add(uri, subscription)
 
     def undefined(self, rid: int, uri: str) -> None:
-        """Undo `defined`."""
+        """Record that the resource ID `rid` no longer stands for `uri`.
+
+        Subscriptions to that ID are then no longer found by the URI.
+        """
         for subscription in self._by_rid.get(rid, ()):
             self._by_uri.remove(uri, subscription)
 
     def for_id(self, rid: int) -> Sequence[S]:
         """Return the subscriptions to exactly this ID."""
-        return self._by_rid.get(rid, ()) if rid >= 0 else [each for each in self._selected if each.rid == rid]
+        return (
+            self._by_rid.get(rid, ()) if rid >= 0 else [selected for selected in self._selected if selected.rid == rid]
+        )
 
     def find(self, rid: int, uri: str) -> list[S]:
-        """Return the subscriptions to this ID or to a matching URI or pattern."""
+        """Return the subscriptions that match a sample, either by its resource ID `rid` or by its URI."""
         found = list(self._by_rid.get(rid, ())) if rid >= 0 else []
         if uri:
             others = self._by_uri.matching(uri)
-            found += [each for each in others if each.rid != rid or rid < 0 or each in self._selected]
+            found += [other for other in others if other.rid != rid or rid < 0 or other in self._selected]
         return found
 
 
@@ -97,36 +113,68 @@ class SampleTargets(NamedTuple):
     """The destinations of a resource's samples."""
 
     peers: tuple[int, ...]
-    """Slot indexes of the peers with push subscriptions."""
+    """The peers with push subscriptions, as their indexes in the peer table."""
     buffered: tuple[RemoteSubscription, ...]
-    """Pull and periodic subscriptions, for which samples are buffered."""
+    """The peers' subscriptions that get samples only on request (pull) or on a schedule.
+
+    This node buffers the samples for them until then.
+    """
     catching_up: bool
-    """Whether one of the peers is still receiving history or declarations, so that new samples must wait."""
+    """Whether new samples must wait, because a subscribing peer is not ready for them.
+
+    That peer is still being sent past samples, or this node's declarations.
+    """
     own: tuple[Subscription, ...]
-    """Local push subscriptions."""
+    """The subscriptions on this node that get each sample as soon as it is written."""
     uri: str
     """The resource's URI; empty if it is undefined."""
     durability: Durability
     skipped: tuple[Peer, ...] = ()
-    """Peers with push subscriptions that get no samples, because an outage interrupted a definition or replay."""
+    """The peers that subscribe to the resource but are not sent its samples, which count as lost for them.
+
+    Such a peer has refused or not confirmed the resource's ID, or became unreachable during a replay of retained
+    samples.
+    """
     aliases: tuple[tuple[int, int], ...] = ()
-    """Slot index and subscribed ID of each zhe client that subscribes by another ID. It matches no URIs itself."""
-    durable: bool = False
-    """Whether a durable subscription gets the samples."""
+    """The peers that must be sent the samples under another resource ID, as (peer index, ID) pairs.
+
+    These are clients that run the zhe C library. They cannot match URIs, and recognize only the ID that they subscribed
+    with.
+    """
+    durable: frozenset[int] = frozenset()
+    """The peer table indexes of the peers whose durable subscriptions get the samples.
+
+    The set also contains `LOCAL` if a durable subscription on this node gets them.
+    """
     absent: Peer | None = None
-    """A peer whose durable subscription misses them and has no stand-in, unless that peer is in `skipped`."""
+    """A peer that has a matching durable subscription but cannot be sent the samples, or None.
+
+    For example, its session may have ended. Such a peer is ignored if another durable subscription with the same URI
+    pattern has replaced its subscription.
+    """
     gateways: frozenset[Peer] = frozenset()
-    """The subscribing peers with a durable subscription for which no other stands in."""
+    """The peers that store these samples in a durable subscription, and so must receive them even after an outage.
+
+    A peer is left out if a connected node has a durable subscription with the same URI pattern, which can store them
+    instead.
+    """
     pushed: frozenset[int] = frozenset()
-    """The serial numbers of the push subscriptions that get the samples, local and remote."""
+    """The serial numbers of the local and remote push subscriptions that receive the samples.
+
+    Comparing this set over time shows whether a new subscriber has appeared.
+    """
 
     def may_skip(self, peer: Peer) -> bool:
-        """Return whether `deliver` with `skip_suspended` can do without a peer."""
+        """Return whether a publisher that uses `skip_suspended` may ignore this peer when it awaits delivery.
+
+        The peer's session must be suspended. If the peer has a durable subscription, a connected node must have one
+        with the same URI pattern.
+        """
         return peer.suspended and peer not in self.gateways
 
     @property
     def matched(self) -> bool:
-        """Whether there is any subscription."""
+        """Whether the resource has any subscriber, on this node or on a peer."""
         return bool(self.peers or self.own or self.buffered)
 
 
@@ -135,28 +183,38 @@ MAX_CACHED = 16384
 
 
 class RoutingTable:
-    """Resource IDs and subscriptions, with lookups cached until the next change. Hold `lock` to make changes."""
+    """Finds the local and remote subscriptions that match a sample's resource ID or URI.
+
+    Results are cached until the next change. Hold `lock` while making changes.
+    """
 
     def __init__(self, remotes: Mapping[int, PeerDeclarations]) -> None:
         self.lock = RLock()
         self.generation = 0
-        """Changes whenever the result of a lookup may have."""
+        """A counter that changes whenever the result of a lookup may have changed."""
         self.names = IdResolver()
         self.uses = QosUsage()
         self.durable = DurablePatterns()
         self.remotes = remotes
         self.complete: dict[int, PeerDeclarations] = {}
-        """The peers that are sent all declarations."""
+        """The peers that are told about every resource, publisher and subscriber of this node, by peer index."""
         self.selective: dict[int, PeerDeclarations] = {}
-        """The Forebay nodes that are sent only what concerns them. zhe programs are in neither group."""
+        """The peers that are told only about the declarations of this node that concern them, by peer index.
+
+        Devices that run the zhe C library are not included.
+        """
         self.on_subscription: Callable[[RemoteSubscription, str], None] = lambda *_: None
-        """Called with a peer's subscription and its URI, when it is added and when it gets a URI."""
+        """A callback that takes a peer's subscription and its URI.
+
+        It is called when the subscription is added, when the URI of its ID becomes known, and when its device gains
+        permissions.
+        """
         self.unicast_slots: dict[int, int] = {}
-        """Slot index of the chosen subscriber, for each unicast resource that this node publishes."""
+        """For each single-subscriber resource that this node publishes, the index of the peer that it goes to."""
         self._remote: MatchIndex[RemoteSubscription] = MatchIndex()
         self._own: MatchIndex[Subscription] = MatchIndex()
         self._serials: dict[RemoteSubscription | Subscription, int] = {}
-        """The generation in which each subscription was added. It identifies one without keeping its handler alive."""
+        """A serial number for each subscription, which identifies it without keeping its handler alive."""
         self._targets: dict[int | str, SampleTargets] = {}
         self._recipients: dict[object, Recipients] = {}
 
@@ -167,7 +225,10 @@ class RoutingTable:
         self._recipients = {}
 
     def hold(self, owner: int, rid: int, spec: ResourceSpec, until: float) -> bool:
-        """Add an owner to a resource definition and return whether the resource is new."""
+        """Record that the node `owner` has bound the ID `rid` to a URI, and return whether the ID is new.
+
+        The definition counts as provisional until the time `until`.
+        """
         new = self.names.resources.hold(owner, rid, spec, until)
         if new:
             self._remote.defined(rid, spec.uri)
@@ -179,12 +240,15 @@ class RoutingTable:
         return new
 
     def is_settled(self, rid: int) -> bool:
-        """Return whether this node has a settled definition of an ID."""
+        """Return whether the peers have accepted this node's definition of a resource ID."""
         resource = self.names.resources.get(rid)
         return resource is not None and resource.holders.get(OWN) == -inf
 
     def release(self, owner: int, rid: int) -> ResourceSpec | None:
-        """Remove an owner from a resource definition. Return the definition if that was its last owner."""
+        """Record that the node with the index `owner` has withdrawn its definition of the resource ID `rid`.
+
+        If no node defines the ID any more, return the removed definition. Otherwise return None.
+        """
         gone = self.names.resources.release(owner, rid)
         if gone is not None:
             self._remote.undefined(rid, gone.uri)
@@ -194,8 +258,19 @@ class RoutingTable:
 
     def add_remote(self, subscription: RemoteSubscription, uri: str) -> None:
         """Add a peer's subscription."""
-        self._remote.add(subscription, uri, peer_local=subscription.peer_local)
+        self._remote.add(subscription, _index_key(subscription, uri), peer_local=subscription.peer_local)
         self._serials[subscription] = self.generation
+        self.on_subscription(subscription, uri)
+        self.changed()
+
+    def widen(self, subscription: RemoteSubscription, uri: str) -> None:
+        """Update the index entry of a device's subscription after the device has gained permissions.
+
+        The subscription then also matches the URIs that the device is newly allowed to read.
+        """
+        if subscription.has_own_uri:
+            self._remote.remove(subscription, uri)
+            self._remote.add(subscription, _index_key(subscription, uri), peer_local=subscription.peer_local)
         self.on_subscription(subscription, uri)
         self.changed()
 
@@ -206,21 +281,31 @@ class RoutingTable:
         self.changed()
 
     def replace_durable(self, pattern: str, now: float) -> None:
-        """Let a new durable subscription replace those with its pattern, including any whose peer has just crashed."""
+        """Record that a new durable subscription replaces all earlier ones with the same URI pattern.
+
+        This also applies to subscriptions that still have a session, because their peer may have just crashed.
+        """
         self.durable.take_over(pattern)
-        for each in self._remote.find(-1, pattern):
-            if each.durable and self._pattern(each) == pattern:
-                each.replaced_at = now
+        for other in self._remote.find(-1, pattern):
+            if other.durable and self._pattern(other) == pattern:
+                other.replaced_at = now
 
     def forget_absent(self, peer_id: bytes) -> bool:
-        """Stop waiting for the durable subscriptions of a peer's earlier sessions, and return whether it had any."""
+        """Forget the durable subscriptions that a peer had before it disconnected.
+
+        Publishers then no longer wait for them to return. Return whether the peer had any.
+        """
         with self.lock:
             found = self.durable.forget_peer(peer_id)
             self.changed()
         return found
 
     def add_own(self, subscription: Subscription, uri: str, *, settled: bool = True) -> None:
-        """Add a local subscription. If its ID is not settled, it is matched by URI only."""
+        """Add a subscription of this node.
+
+        Pass `settled=False` if the peers have not agreed on its resource ID yet. Samples are then matched to it by URI
+        only.
+        """
         self._own.add(subscription, uri, peer_local=not settled)
         self._serials[subscription] = self.generation
         self.changed()
@@ -232,16 +317,33 @@ class RoutingTable:
         self.changed()
 
     def subscriptions(self, rid: int, uri: str) -> list[RemoteSubscription]:
-        """Return the matching subscriptions of the peers that may read a URI."""
+        """Return the peers' subscriptions that match a resource ID or URI.
+
+        A device's subscription is left out if the device has no permission to read the URI.
+        """
         found = self._remote.find(rid, uri)
-        return [each for each in found if (device := each.peer.device) is None or device.subscribe.covers(uri)]
+        return [sub for sub in found if (device := sub.peer.device) is None or device.subscribe.covers(uri)]
+
+    def resources_for(self, peer: Peer, uri: str) -> Sequence[int]:
+        """Return the IDs of the resources that match a peer's subscription, limited by a device's rights."""
+        resources = self.names.resources
+        if not uri:
+            return []
+        if peer.device is None or peer.device.subscribe.covers(uri):
+            return resources.matching(uri)
+        # The subscription may match the resources of the whole fleet, so the search starts from the right.
+        readable = {rid for pattern in peer.device.subscribe.patterns for rid in resources.matching(pattern)}
+        return [rid for rid in sorted(readable) if matches(uri, resources.uri(rid))]
 
     def is_wanted(self, remote: PeerDeclarations, rid: int) -> bool:
-        """Return whether a local push subscription matches a peer's samples with this ID."""
+        """Return whether a local push subscription would receive samples that a peer sends with the ID `rid`."""
         return bool(_pushed(self._own.find(-1 if rid in remote.ids else rid, self.names.uri(rid, remote.ids))))
 
     def targets(self, rid: int, ids: Mapping[int, str]) -> SampleTargets:
-        """Return the destinations of local samples of a resource. `ids` are this node's selections."""
+        """Return the subscribers that get the samples which this node publishes under the ID `rid`.
+
+        `ids` maps the IDs that this node has assigned to URI patterns (selections) to those patterns.
+        """
         targets = self._targets.get(rid)
         if targets is None:
             with self.lock:
@@ -279,7 +381,11 @@ class RoutingTable:
                 self.changed()
 
     def close(self, rid: int) -> None:
-        """Reset the history state of a removed subscription, so that the next one to `rid` waits for history again."""
+        """Reset the replay state of the resource `rid` after this node has unsubscribed from it.
+
+        The state records which peers have finished replaying their past samples. After the reset, a new subscription to
+        `rid` waits for a replay again.
+        """
         for remote in self.remotes.values():
             remote.opened.discard(rid)
 
@@ -287,35 +393,37 @@ class RoutingTable:
         found = subscribed = self.subscriptions(rid, uri)
         if by_id:
             # A peer that has not received the ID's definition yet would discard the sample.
-            found = [each for each in found if _knows(self.remotes[each.peer.index], each, rid)]
+            found = [sub for sub in found if _knows(self.remotes[sub.peer.index], sub, rid)]
         # A replay that an outage has interrupted must not hold up the other subscribers.
-        found = [each for each in found if not (each.catching_up and each.peer.suspended)]
-        joining = not found and any(rid not in self.remotes[each.peer.index].refused for each in subscribed)
+        found = [sub for sub in found if not (sub.catching_up and sub.peer.suspended)]
+        joining = not found and any(rid not in self.remotes[sub.peer.index].refused for sub in subscribed)
         departed = self.durable.matching(uri)
         for holder in [
-            self.unicast_slots[each] for each in (rid, *self.names.resources.exactly(uri)) if each in self.unicast_slots
+            self.unicast_slots[slot] for slot in (rid, *self.names.resources.exactly(uri)) if slot in self.unicast_slots
         ][:1]:
             departed = []
-            found = [each for each in found if each.peer.index == holder]
-            subscribed = [each for each in subscribed if each.peer.index == holder]
-        peers = dict.fromkeys(each.peer.index for each in found if each.pushed)
-        buffered = tuple(each for each in found if each.keeps)
-        unaware = (self.remotes[each.peer.index] for each in subscribed if each.peer.index not in peers)
-        catching_up = joining or any(each.catching_up for each in found) or any(_learns(each, rid) for each in unaware)
+            found = [sub for sub in found if sub.peer.index == holder]
+            subscribed = [sub for sub in subscribed if sub.peer.index == holder]
+        peers = dict.fromkeys(sub.peer.index for sub in found if sub.pushed)
+        buffered = tuple(sub for sub in found if sub.keeps)
+        unaware = (self.remotes[sub.peer.index] for sub in subscribed if sub.peer.index not in peers)
+        catching_up = (
+            joining or any(sub.catching_up for sub in found) or any(_learns(remote, rid) for remote in unaware)
+        )
         durability = self.names.resources.durability(uri) if uri else Durability.VOLATILE
-        left_out = [each for each in subscribed if each.pushed and each.peer.index not in peers]
-        missing = (each.peer for each in left_out if each.replayed or _misses(self.remotes[each.peer.index], rid))
+        left_out = [sub for sub in subscribed if sub.pushed and sub.peer.index not in peers]
+        missing = (sub.peer for sub in left_out if sub.replayed or _misses(self.remotes[sub.peer.index], rid))
         skipped = tuple(dict.fromkeys(missing))
         own = _pushed(self._own.find(rid, uri))
-        durable = any(each.durable for each in found) or any(each.durable for each in own)
+        durable = frozenset(subscription.peer.index for subscription in found if subscription.durable)
+        if any(subscription.durable for subscription in own):
+            durable |= {LOCAL}
         aliases = _aliases(found, rid)
-        present = [*found, *(each for each in left_out if each.peer in skipped)]
+        present = [*found, *(sub for sub in left_out if sub.peer in skipped)]
         absent = self._find_absent(subscribed, present, own, departed)
-        live = self._patterns([each for each in found if not each.peer.suspended], own)
-        gateways = frozenset(each.peer for each in subscribed if each.durable and self._pattern(each) not in live)
-        pushed = frozenset(
-            [*(self._serials[each] for each in own), *(self._serials[each] for each in found if each.pushed)]
-        )
+        live = self._patterns([sub for sub in found if not sub.peer.suspended], own)
+        gateways = frozenset(sub.peer for sub in subscribed if sub.durable and self._pattern(sub) not in live)
+        pushed = frozenset([*(self._serials[sub] for sub in own), *(self._serials[sub] for sub in found if sub.pushed)])
         return SampleTargets(
             tuple(peers),
             buffered,
@@ -338,18 +446,22 @@ class RoutingTable:
         own: Sequence[Subscription],
         departed: Sequence[tuple[str, Peer]],
     ) -> Peer | None:
-        """Return an expected gateway that is not present, and whose pattern no present subscription has."""
+        """Return a peer that has a matching durable subscription but cannot be sent samples, or None.
+
+        A peer is ignored if a durable subscription in `present` or `own` has the same URI pattern. That subscription
+        stores the samples instead.
+        """
         patterns = self._patterns(present, own)
         # A gateway that has returned with another pattern has changed its subscription meanwhile.
-        peer_ids = {each.peer.peer_id for each in present if each.durable}
-        expected = [*((self._pattern(each), each.peer) for each in subscribed if each.durable), *departed]
+        peer_ids = {sub.peer.peer_id for sub in present if sub.durable}
+        expected = [*((self._pattern(sub), sub.peer) for sub in subscribed if sub.durable), *departed]
         absent = (peer for pattern, peer in expected if pattern not in patterns and peer.peer_id not in peer_ids)
         return next(absent, None)
 
     def _patterns(self, remote: Sequence[RemoteSubscription], own: Sequence[Subscription]) -> set[str]:
-        """Return the patterns of the durable ones among these subscriptions."""
-        patterns = {self._pattern(each) for each in remote if each.durable}
-        return patterns | {self.names.resources.uri(each.rid) for each in own if each.durable}
+        """Return the URI patterns of all durable subscriptions in `remote` and `own`."""
+        patterns = {self._pattern(sub) for sub in remote if sub.durable}
+        return patterns | {self.names.resources.uri(sub.rid) for sub in own if sub.durable}
 
     def _pattern(self, subscription: RemoteSubscription) -> str:
         return self.names.uri(subscription.rid, self.remotes[subscription.peer.index].ids)
@@ -360,20 +472,29 @@ class RoutingTable:
         if sample.prid is None:
             uri = self.names.uri(sample.rid, remote.ids)
             pushed = _pushed(self._own.find(-1 if sample.rid in remote.ids else sample.rid, uri))
-            ready = tuple(each for each in pushed if not remote.holds_back(each.rid, each.history))
+            ready = tuple(sub for sub in pushed if not remote.holds_back(sub.rid, sub.history))
             return Recipients(ready, sample.rid, uri)
         if not sample.prid:
             return Recipients((), 0, "")
-        kept = tuple(each for each in self._own.for_id(sample.rid) if _gets_kept(remote, each))
+        kept = tuple(sub for sub in self._own.for_id(sample.rid) if _gets_kept(remote, sub))
         return Recipients(kept, sample.prid, self.names.uri(sample.prid, remote.ids))
 
 
+def _index_key(subscription: RemoteSubscription, uri: str) -> str:
+    """Return the URI pattern under which a peer's subscription is indexed.
+
+    This is normally `uri`. For a device, it may be the narrower pattern that the device is allowed to read.
+    """
+    device = subscription.peer.device
+    return device.subscribe.narrow(uri) if device and uri and subscription.has_own_uri else uri
+
+
 def _pushed(subscriptions: list[Subscription]) -> tuple[Subscription, ...]:
-    return tuple(each for each in subscriptions if each.mode in PUSHING)
+    return tuple(subscription for subscription in subscriptions if subscription.mode in PUSHING)
 
 
 def _knows(remote: PeerDeclarations, subscription: RemoteSubscription, rid: int) -> bool:
-    """Return whether a peer can resolve one of this node's IDs."""
+    """Return whether a subscribing peer would recognize samples that this node sends with the ID `rid`."""
     same = subscription.rid == rid and not subscription.peer_local
     if rid in remote.awaited or rid in remote.refused:
         return same and (remote.peer.zhe or rid in remote.resources)
@@ -381,22 +502,25 @@ def _knows(remote: PeerDeclarations, subscription: RemoteSubscription, rid: int)
 
 
 def _learns(remote: PeerDeclarations, rid: int) -> bool:
-    """Return whether a peer is about to confirm a resource, so that its samples must wait."""
+    """Return whether samples of the resource `rid` must wait for a peer to confirm the resource's ID."""
     offer = remote.awaited.get(rid)
     return offer is not None and remote.caught_up and not (offer.overdue or remote.peer.suspended)
 
 
 def _misses(remote: PeerDeclarations, rid: int) -> bool:
-    """Return whether a resource's samples count as lost for a peer that cannot resolve its ID."""
+    """Return whether to count samples as lost when a peer is not sent them because it does not know `rid`.
+
+    That is the case if the peer has refused the ID's definition or has not confirmed it.
+    """
     return rid in remote.unconfirmed or rid in remote.refused or (remote.caught_up and rid in remote.awaited)
 
 
 def _aliases(subscriptions: Sequence[RemoteSubscription], rid: int) -> tuple[tuple[int, int], ...]:
     chosen: dict[int, int] = {}
-    for each in subscriptions:
-        if each.peer.client:
+    for subscription in subscriptions:
+        if subscription.peer.client:
             # The subscriptions to the ID itself come first.
-            chosen.setdefault(each.peer.index, each.rid)
+            chosen.setdefault(subscription.peer.index, subscription.rid)
     return tuple((index, alias) for index, alias in chosen.items() if alias != rid)
 
 

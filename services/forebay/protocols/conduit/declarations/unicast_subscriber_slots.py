@@ -1,7 +1,8 @@
-"""Chooses the single subscriber of each unicast resource that this node publishes.
+"""Chooses the subscriber of each resource that allows only one (a unicast resource).
 
-The first subscriber keeps the slot. Among subscribers that arrive at about the same time, or that predate the
-publisher, the lowest peer ID wins, so that different publishers choose the same one.
+The first subscriber is chosen, and stays chosen while it is reachable. There is a tie if several arrive at about the
+same time, or if they existed before the publisher. The lowest peer ID then wins, so that all publishers make the same
+choice.
 """
 
 from __future__ import annotations
@@ -23,58 +24,82 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.session.peer import Peer
 
 TIE_BREAK_WINDOW = 1.0
-"""Seconds after a slot is opened or taken during which a lower peer ID can still take it over."""
+"""Seconds during which the subscriber of a single-subscriber resource can still be replaced.
+
+Within this time, a competing peer wins if it has a lower peer ID. The time starts when this node began to publish the
+resource or when it chose the current subscriber, whichever is later.
+"""
 
 
 class UnicastSubscriberSlots:
-    """Subscriber slots by resource ID. A subscription that loses stays registered and gets the slot when it is free."""
+    """Tracks which peer is the one subscriber of each single-subscriber resource, by resource ID.
+
+    A subscription that is not chosen is refused. If it stays registered, as a subscription to a pattern does, it can
+    take over when the chosen one leaves.
+    """
 
     def __init__(self, routing: RoutingTable, actions: DeferredActions, host: DeclarationHost) -> None:
         self._routing = routing
         self._actions = actions
         self._host = host
         self._opened: dict[int, float] = {}
-        """Time since which this node has published each resource, unicast or not."""
+        """The time at which this node began to publish each resource, by resource ID.
+
+        It includes resources that allow more than one subscriber.
+        """
         self._taken: dict[int, float] = {}
-        """Time at which each slot was taken."""
+        """The time at which each resource's current subscriber was chosen."""
 
     def open(self, rid: int, now: float) -> None:
-        """Record that this node publishes a resource."""
+        """Record that this node publishes the resource `rid`. If it allows only one subscriber, choose that one."""
         if rid not in self._opened:
             self._opened[rid] = now
             self.settle([rid], now)
 
     def close(self, rid: int) -> None:
-        """Record that this node no longer publishes a resource."""
+        """Record that this node no longer publishes the resource `rid`, and forget its chosen subscriber."""
         self._opened.pop(rid, None)
         self._taken.pop(rid, None)
         if self._routing.unicast_slots.pop(rid, None) is not None:
             self._routing.changed()
 
     def holder(self, subscription: RemoteSubscription, uri: str, now: float) -> bytes | None:
-        """Return the ID of the peer that keeps the slot against a new subscription, or None if there is none."""
+        """Return the ID of the peer that is already the one subscriber of a single-subscriber resource.
+
+        The new `subscription` must then be refused. Return None if there is no such peer, or if the new subscription
+        takes precedence over it.
+        """
         rid = subscription.rid
         peer = self._peer(rid)
         if (
             peer is None
             or peer.suspended
-            or all(each.peer is not peer for each in self._routing.subscriptions(rid, uri))
+            or all(other.peer is not peer for other in self._routing.subscriptions(rid, uri))
         ):
             return None
         if peer is subscription.peer or self._loses_tie(rid, peer, subscription.peer, now):
             return None
         return peer.peer_id
 
-    def changed(self, rid: int, uri: str, now: float) -> None:
-        """Reassign the slots affected by a change to the subscriptions or the definition of an ID or pattern."""
-        self.settle((rid, *(self._routing.names.resources.matching(uri) if uri else ())), now)
+    def changed(self, peer: Peer, rid: int, uri: str, now: float) -> None:
+        """Handle a peer adding, changing or removing its subscription to `rid` or `uri`.
+
+        For each single-subscriber resource that the subscription matches, choose again which peer receives the samples.
+        """
+        self.settle((rid, *self._routing.resources_for(peer, uri)), now)
 
     def settle_all(self, now: float) -> None:
-        """Reassign the slots after a session was suspended or resumed. A reachable subscriber takes precedence."""
+        """Choose again which peer receives each single-subscriber resource, preferring reachable peers.
+
+        Call this after a session was suspended or resumed.
+        """
         self.settle(list(self._routing.unicast_slots), now)
 
     def settle(self, rids: Iterable[int], now: float) -> None:
-        """Assign the slots of these resources and notify the subscribers that lose."""
+        """Choose the subscriber for each of these resources that allows only one.
+
+        Notify the other subscribers that they were not chosen.
+        """
         with self._routing.lock:
             for rid in dict.fromkeys(rids):
                 resource = self._routing.names.resources.get(rid)
@@ -84,7 +109,11 @@ class UnicastSubscriberSlots:
     def refuse(
         self, rid: int, uri: str, subscription: RemoteSubscription, holder: bytes, *, answered: bool = False
     ) -> None:
-        """Report that a subscription did not get the slot. `answered` means that its transaction result says so."""
+        """Refuse a subscription to a resource that allows one subscriber, because the peer `holder` is that one.
+
+        `answered` means that the refusal was already sent in the reply to the subscription, so no further message is
+        needed.
+        """
         peer = subscription.peer
         reason = f"the resource is unicast and peer {holder.hex()} already subscribes to it"
         self._actions.emit(
@@ -100,19 +129,19 @@ class UnicastSubscriberSlots:
             self._routing.unicast_slots.pop(rid, None)
             self._taken.pop(rid, None)
             return
-        claims = [each for each in claims if not each.peer.suspended] or claims
+        claims = [claim for claim in claims if not claim.peer.suspended] or claims
         before = self._peer(rid)
-        lowest = min((each.peer for each in claims), key=lambda peer: peer.peer_id)
-        stays = any(each.peer is before for each in claims)
+        lowest = min((claim.peer for claim in claims), key=lambda peer: peer.peer_id)
+        stays = any(claim.peer is before for claim in claims)
         peer = before if before and stays and not self._loses_tie(rid, before, lowest, now) else lowest
         if peer is not before:
             self._taken[rid] = now
         self._routing.unicast_slots[rid] = peer.index
         self._routing.changed()
-        for each in claims:
-            newcomer = each.since == now or before is None or each.peer is before
-            if each.peer is not peer and newcomer:
-                self.refuse(rid, uri, each, peer.peer_id)
+        for claim in claims:
+            newcomer = claim.since == now or before is None or claim.peer is before
+            if claim.peer is not peer and newcomer:
+                self.refuse(rid, uri, claim, peer.peer_id)
 
     def _loses_tie(self, rid: int, holder: Peer, other: Peer, now: float) -> bool:
         since = max(self._opened.get(rid, -inf), self._taken.get(rid, -inf))

@@ -1,8 +1,14 @@
-"""Translates the local subscriptions for zhe programs, into subscriptions to the IDs that each of them may publish.
+"""Subscribes to samples from programs that use the zhe C library, on behalf of local subscriptions.
 
-A zhe client declares its publishers, and refuses a subscription to anything else, even to a matching pattern. A zhe
-peer declares none, so it is asked for the IDs that a program can know: those that no node has chosen automatically.
-zhe ignores withdrawals, so a subscription lasts for the session.
+Such a program accepts only subscriptions to exact resource IDs, so local subscriptions are translated to the IDs that
+it may publish:
+
+- In client mode, the program declares its publishers. It refuses a subscription to any other ID, even if that ID stands
+  for a matching pattern.
+- In peer mode, it declares no publishers. This node then subscribes to the matching IDs that could be compiled into the
+  program, which are those that were not assigned automatically.
+
+zhe ignores the withdrawal of a subscription, so each one lasts until the session ends.
 """
 
 from __future__ import annotations
@@ -24,34 +30,52 @@ if TYPE_CHECKING:
 
 
 class ZheSubscriptions:
-    """The IDs that zhe programs may publish and that nothing here subscribes to yet, indexed by ID and URI."""
+    """Subscribes, by numeric ID, to the resources that zhe devices may publish.
+
+    zhe is a C library for small devices. This class remembers which IDs each device may publish. Once a local
+    subscriber matches one, it sends the device a subscription to that ID.
+    """
 
     def __init__(self, routing: RoutingTable, own: OwnDeclarations, offers: Offers) -> None:
         self._routing = routing
         self._own = own
         self._offers = offers
         self._peers: dict[int, PeerDeclarations] = {}
-        """The programs in peer mode, by slot index."""
+        """The zhe devices in peer mode, by their index in the peer table."""
         self._by_rid: dict[int, set[int]] = {}
         self._by_uri: UriIndex[tuple[int, int]] = UriIndex()
-        """Pairs of slot index and ID."""
+        """An index by URI of the resources that zhe (C library) devices may publish.
+
+        Each value is a pair of the device's peer index and the resource ID.
+        """
 
     def add_peer(self, remote: PeerDeclarations) -> None:
-        """Subscribe at a program that has just connected."""
+        """Send the matching local subscriptions to a zhe device that has just connected."""
         if remote.peer.zhe and not remote.peer.client:
             self._peers[remote.peer.index] = remote
-            rids = {*self._own.subscribed, *(each.rid for each in self._routing.names.resources)}
+            rids = {*self._own.subscribed, *(resource.rid for resource in self._routing.names.resources)}
             for rid in sorted(filter(self._is_fixed, rids)):
                 self._subscribe(remote, rid)
 
+    def widen(self, remote: PeerDeclarations) -> None:
+        """Handle a device that runs the zhe C library gaining permissions.
+
+        Send it subscriptions for the newly permitted resource IDs that local subscribers want.
+        """
+        self.add_peer(remote)
+        self._review((remote.peer.index, rid) for rid in remote.unwanted)
+
     def remove_peer(self, remote: PeerDeclarations) -> None:
-        """Forget a program."""
+        """Forget a zhe device whose session has ended."""
         self._peers.pop(remote.peer.index, None)
         for rid in list(remote.unwanted):
             self._unlist(remote, rid)
 
     def declared(self, remote: PeerDeclarations, rid: int) -> None:
-        """Handle a peer's declaration or withdrawal of a resource or publisher."""
+        """Handle a zhe (C library) device declaring or withdrawing a resource or publisher with the ID `rid`.
+
+        If the device may publish that ID and a local subscriber matches it, send the device a subscription to it.
+        """
         if not remote.peer.zhe:
             return
         self._unlist(remote, rid)
@@ -64,12 +88,19 @@ class ZheSubscriptions:
                 self._by_uri.add(uri, (remote.peer.index, rid))
 
     def defined(self, rid: int) -> None:
-        """Handle an ID that has got a URI or a further owner."""
+        """Handle the resource ID `rid` being assigned a URI.
+
+        If a local subscriber matches, send a subscription to the devices that run the zhe C library and may publish
+        that ID.
+        """
         self._review((index, rid) for index in self._by_rid.get(rid, ()))
         self._ask_peers([rid])
 
     def subscribed(self, rid: int) -> None:
-        """Handle a new local subscription."""
+        """Handle a new local subscription to `rid`.
+
+        Send subscriptions for the matching resource IDs to the devices that run the zhe C library and may publish them.
+        """
         uri = self._own.uri(rid)
         self.defined(rid)
         if uri:
@@ -86,7 +117,10 @@ class ZheSubscriptions:
                 self._subscribe(remote, rid)
 
     def _is_fixed(self, rid: int) -> bool:
-        """Return whether an ID may be compiled into a program in peer mode."""
+        """Return whether a programmer seems to have picked this resource ID, rather than a node.
+
+        Firmware that uses the zhe C library may have such an ID hard-coded.
+        """
         definition, resource = self._own.definition(rid), self._routing.names.resources.get(rid)
         if rid <= 0 or (definition and not definition.chosen):
             return rid > 0
@@ -100,7 +134,7 @@ class ZheSubscriptions:
         return any(not peer.client and (peer.zhe or rid <= RESERVED_RIDS) for peer in owners)
 
     def _subscribe(self, remote: PeerDeclarations, rid: int) -> bool:
-        """Subscribe to an ID at a program if a local subscription matches it. Return whether there is one now."""
+        """Subscribe to an ID at a zhe device if a local subscription matches it. Return whether it is subscribed."""
         device = remote.peer.device
         if device and not device.publish.covers(self._routing.names.uri(rid, remote.ids)):
             return False

@@ -31,7 +31,8 @@ def keyless(name, network, publish=(), subscribe=()):
 class Plant:
     """The node `hub`, and the programs that connect to it."""
 
-    def __init__(self, *devices):
+    def __init__(self, *devices, **options):
+        self._options = options
         self.net = SimNet(record_sent=True)
         self._starts = 0
         self.hub = self.start("hub", b"hub", SHARED, peers=())
@@ -45,7 +46,16 @@ class Plant:
         self._starts += 1
         keys = Authentication({key_id: key}, key_id, lambda: self.net.now) if key else None
         session = {"peer_id": peer_id, "incarnation": self._starts, "resume_period": 60.0}
-        return Program(self.net, address, offers=offers, session=session, group=None, peers=peers, authentication=keys)
+        return Program(
+            self.net,
+            address,
+            offers=offers,
+            session=session,
+            group=None,
+            peers=peers,
+            authentication=keys,
+            **self._options,
+        )
 
     def join(self, name, **options):
         """Start a device, whose address is its name. It asks for all declarations."""

@@ -1,4 +1,4 @@
-"""The outcome of an attempt of `deliver` when one of several subscribers, or one of several gateways, crashes."""
+"""The outcome of an attempt of `deliver` when one of several subscribers or gateways crashes or discards."""
 
 import pytest
 
@@ -7,6 +7,7 @@ from forebay.protocols.conduit.audience import SKIPPED_PEER, describe_absence
 from forebay.protocols.conduit.conduits.discards import Attempt
 from forebay.protocols.conduit.subscribers import DurableHandler
 from forebay.protocols.conduit.wire.extras import LONG_NUMBER_BITS, Extras
+from forebay.protocols.conduit.wire.messages import SubscriptionMode
 from support.conduit.simulated_network import GROUP, SimNet, numbered
 from support.conduit.wan import OFFERED, RESUME_PERIOD
 from unit.protocols.conduit.declarations.programs import Program
@@ -19,6 +20,15 @@ SUSPENDED, ENDED = 3.0, RESUME_PERIOD + 3.0
 class Storing(DurableHandler):
     def __call__(self, delivery):
         pass
+
+
+class Discarding(DurableHandler):
+    """Makes its node discard each sample, as a node does that refuses a device or has lost the subscription."""
+
+    has_ended = True
+
+    def __call__(self, delivery):
+        return 0
 
 
 class Plant:
@@ -45,6 +55,12 @@ class Plant:
         self.net.run(1)
         return gateway
 
+    def discarding_gateway(self, name):
+        gateway = self._start(name, "hub")
+        gateway.call("declare_subscriber", ALL, Discarding())
+        self.net.run(1)
+        return gateway
+
     def unsubscribe(self, program):
         program.call("forget_subscriber", program.subscription)
         self.net.run(1)
@@ -53,8 +69,10 @@ class Plant:
         self.net.kill(name)
         self.net.run(seconds)
 
-    def attempt(self, count=3, size=8):
+    def attempt(self, count=3, size=8, *, durable=False):
         self.write = self.hub.participant.write(self.publisher, Attempt(numbered(count, size)), self.net.now)
+        if durable:
+            self.hub.node.publisher(self.publisher).require_storage(self.write.position, count)
         self.net.pump(self.hub.sim)
 
     def outcome(self, *, skip):
@@ -283,3 +301,63 @@ def test_full_window_counts_as_delaying_a_new_subscriber_only_if_its_peer_is_sus
     # The window of a suspended peer is stretched, after which it delays nobody.
     assert bool(plant.write.pending) == (not silence)
     assert not any(each.delays_local for each in plant.hub.node.transmission.to(peer))
+
+
+@pytest.mark.parametrize("other", ["device", "own subscription", "pull buffer"])
+@pytest.mark.parametrize("size", [8, 3000])
+def test_durable_attempt_fails_if_its_only_gateway_discards_it(plant, other, size):
+    plant.discarding_gateway("archive")
+    if other == "own subscription":
+        plant.hub.subscribe(ALL)
+    else:
+        mode = SubscriptionMode.PULL if other == "pull buffer" else SubscriptionMode.PUSH
+        plant._start("display", "hub").subscribe(ALL, mode=mode)
+    plant.net.run(1)
+    plant.attempt(size=size)
+    assert plant.outcome(skip=False).taken == 3
+    plant.attempt(size=size, durable=True)
+    assert plant.outcome(skip=False).taken == 0
+
+
+def test_one_gateway_that_stores_a_durable_attempt_is_enough(plant):
+    plant.discarding_gateway("first")
+    plant.attempt(durable=True)
+    assert plant.outcome(skip=False).taken == 0
+    plant.gateway("second", ALL)
+    plant.attempt(durable=True)
+    assert plant.outcome(skip=False).taken == 3
+
+
+def test_durable_attempt_fails_if_the_subscription_was_deleted_before_it_was_sent(plant):
+    plant.device("display")
+    gateway = plant.gateway("archive", ALL)
+    plant.attempt(durable=True)
+    first_position = plant.write.position
+    assert plant.outcome(skip=False).taken == 3
+    plant.unsubscribe(gateway)
+    plant.attempt()
+    plant.attempt(durable=True)
+    assert plant.outcome(skip=False).taken == 0
+    assert plant.hub.node.outcome(plant.publisher, first_position, skip_suspended=False).taken == 6
+
+
+def test_subscriber_that_becomes_a_gateway_decides_the_next_durable_attempt(plant):
+    plant.device("display")
+    archive = plant.device("archive")
+    plant.attempt()
+    plant.outcome(skip=False)
+    archive.call("declare_subscriber", ALL, Discarding())
+    plant.unsubscribe(archive)
+    plant.attempt(durable=True)
+    assert plant.outcome(skip=False).taken == 0
+
+
+def test_suspended_gateway_is_awaited_if_its_stand_in_discards_a_durable_attempt(plant):
+    plant.device("display")
+    plant.discarding_gateway("stand-in")
+    archive = plant.gateway("archive", ALL)
+    plant.crash("archive", SUSPENDED)
+    plant.attempt()
+    assert plant.outcome(skip=True).taken == 3
+    plant.attempt(durable=True)
+    assert plant.outcome(skip=True) == waiting_for(archive)
