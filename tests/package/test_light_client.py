@@ -8,7 +8,6 @@ from compat.released_code import extract
 from package.shell import PROGRAMS, PYTEST, Shell, project
 from support.common.environment import CHECKOUT, FOREBAY
 from support.common.eventually import eventually
-from support.kube.helm_chart import SIXTH_RELEASE
 
 pytestmark = pytest.mark.timeout(900)
 PROJECT = CHECKOUT / "services"
@@ -75,6 +74,12 @@ def test_client_package_works_with_its_minimum_and_newest_dependencies(shell, cl
     shell(f"{PYTEST} -p support.store.temporary {tests}")
 
 
+def test_client_package_with_pyyaml_runs_the_manifests_and_tests_of_an_example(shell, client_wheel):
+    shell(f"uv pip install {client_wheel} pytest pyyaml")
+    assert "pydantic" not in shell.packages()
+    assert "2 passed" in shell('cp -r "$CHECKOUT/examples/wsgi" shop && cd shop && pytest -q').stdout
+
+
 @pytest.mark.long("a further installation")
 def test_reinstalling_repairs_an_environment_that_had_both_distributions(shell, wheel, client_wheel):
     shell(f"uv pip install --no-deps {wheel} && uv pip install {client_wheel} && uv pip uninstall forebay")
@@ -84,7 +89,7 @@ def test_reinstalling_repairs_an_environment_that_had_both_distributions(shell, 
 
 @pytest.mark.long("a further installation")
 def test_command_names_an_older_client_package_only_if_that_has_replaced_its_files(installed, wheel, tmp_path):
-    older = extract(SIXTH_RELEASE, tmp_path / "older", "services") / "services"
+    older = extract("0.6.0", tmp_path / "older", "services") / "services"
     reinstall = f"uv pip install --no-deps --reinstall {wheel}"
     try:
         installed(f"uv pip install --no-deps {older}")

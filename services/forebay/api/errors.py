@@ -1,6 +1,27 @@
-"""Errors raised while reading manifests."""
+"""Errors raised while reading manifests, and the violations that they report."""
 
 from collections.abc import Sequence
+from typing import NamedTuple
+
+Path = tuple[str | int, ...]
+"""The keys and list indexes that lead from a resource to a field."""
+
+
+class Violation(NamedTuple):
+    """A validation error in one field of a resource."""
+
+    path: Path
+    """Location of the field."""
+    description: str
+    """The error and its remedy."""
+
+    @property
+    def field(self) -> str:
+        """The path as a string, such as `spec.hosts[0]`."""
+        return "".join(f"[{part}]" if isinstance(part, int) else f".{part}" for part in self.path).removeprefix(".")
+
+    def __str__(self) -> str:
+        return f"{self.field}: {self.description}" if self.path else self.description
 
 
 class ApiError(Exception):
@@ -21,4 +42,4 @@ class SecretError(ApiError):
 
 
 class UidsError(ApiError):
-    """The UID file is corrupt."""
+    """The file that stores the resources' UIDs outside Kubernetes is corrupt."""

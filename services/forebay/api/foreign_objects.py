@@ -1,20 +1,20 @@
-"""Tells the objects of other programs, which are skipped, from Forebay's resources and from Secrets.
+"""Decides whether a manifest belongs to another program, and can therefore be skipped.
 
-`forebay apply` detaches a queue that the files omit, so whatever may be a mistyped resource is not skipped:
+`forebay apply` removes a queue from service if the files omit it. A Forebay resource with a typo must therefore cause
+an error, and not be skipped. A manifest whose kind is not in `CLUSTER_KINDS` is never skipped in these cases:
 
-- Its `apiVersion` or `kind` is missing, or its group resembles Forebay's.
-- Its kind resembles one of Forebay's or Secret, and its group is not that of a custom resource.
-- Its kind is one of Forebay's that no other program is likely to have.
+- Its `apiVersion` or `kind` is missing, or its API group resembles Forebay's.
+- Its kind resembles Secret or one of Forebay's kinds, and its API group is not that of a custom resource.
+- Its kind is one of Forebay's, and no other program is likely to use that name.
 """
 
 from collections.abc import Iterable
 from difflib import get_close_matches
 
-from forebay.api.kinds import GROUP
-from forebay.api.v1alpha1 import KINDS
+from forebay.api.kinds import GROUP, RESOURCE_KINDS
 
 SHARED_KINDS = ("Forwarder", "Router", "Shovel", "Store")
-"""Kinds that other programs have too, such as the Shovel of RabbitMQ's operator."""
+"""Names of Forebay's kinds that other programs use too. For example, RabbitMQ's operator also has a Shovel."""
 CLUSTER_KINDS = (
     "ClusterRole",
     "ClusterRoleBinding",
@@ -40,11 +40,14 @@ CLUSTER_KINDS = (
     "StatefulSet",
     "StorageClass",
 )
-"""Kinds that are skipped even without a valid `apiVersion`."""
+"""Kubernetes kinds that are ignored in manifest files, even if their `apiVersion` is invalid."""
 
 
 def is_foreign(value: object) -> bool:
-    """Return whether a document is clearly an object of another program, and not a Secret."""
+    """Return whether a manifest clearly belongs to a program other than Forebay, so it can be skipped.
+
+    The result is false for a Secret, because Forebay reads Secrets.
+    """
     if not isinstance(value, dict):
         return False
     version = value.get("apiVersion")
@@ -57,14 +60,17 @@ def is_foreign(value: object) -> bool:
     if _resembles(group, [GROUP, "forebay"]):
         return False
     if "." not in group:
-        return not _resembles(kind, [*KINDS, "Secret"])
+        return not _resembles(kind, [*RESOURCE_KINDS, "Secret"])
     if kind in SHARED_KINDS:
         return "forebay" not in group.lower()
-    return kind not in KINDS
+    return kind not in RESOURCE_KINDS
 
 
 def is_mistyped_list(value: object) -> bool:
-    """Return whether a document that is no List would be skipped together with resources or Secrets in its `items`."""
+    """Return whether a document looks like a List of Forebay resources or Secrets, but has a wrong `kind`.
+
+    Such a document would be skipped as another program's object, and its `items` would be ignored.
+    """
     if not isinstance(value, dict) or not is_foreign(value):
         return False
     items = value.get("items")
@@ -72,7 +78,7 @@ def is_mistyped_list(value: object) -> bool:
         return False
     if "." in str(value.get("apiVersion")) and not _resembles(value["kind"], ["List"]):
         return False  # A custom resource may embed manifests.
-    return any(isinstance(each, dict) and "kind" in each and not is_foreign(each) for each in items)
+    return any(isinstance(item, dict) and "kind" in item and not is_foreign(item) for item in items)
 
 
 def _resembles(word: str, others: Iterable[str]) -> bool:

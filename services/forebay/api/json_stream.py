@@ -12,7 +12,7 @@ _SPECIAL = re.compile(r"[^ -~]")
 
 
 def as_yaml(text: str) -> str:
-    """Return a series of JSON objects as YAML documents, and any other text unchanged."""
+    """Convert concatenated JSON objects to a multi-document YAML stream. Return other text unchanged."""
     decoder = json.JSONDecoder()
     parts: list[str] = []
     end = 0
@@ -29,7 +29,10 @@ def as_yaml(text: str) -> str:
     return "".join(parts)
 
 
+def quoted(text: str) -> str:
+    """Return a string as a YAML scalar in ASCII."""
+    return _SPECIAL.sub(lambda found: f"\\U{ord(found[0]):08x}", json.dumps(text, ensure_ascii=False))
+
+
 def _escaped(string: re.Match[str]) -> str:
-    # Decoding joins surrogate pairs, which YAML does not have.
-    literal = json.dumps(json.loads(string[0]), ensure_ascii=False)
-    return _SPECIAL.sub(lambda found: f"\\U{ord(found[0]):08x}", literal)
+    return quoted(json.loads(string[0]))  # Decoding joins surrogate pairs, which YAML does not have.

@@ -1,8 +1,13 @@
 """Finds the manifests in files, directories, standard input, kustomizations and Kubernetes lists.
 
-A directory's JSON files are often something else, or exports of its YAML files. They therefore count only if they hold
-Forebay's resources or Secrets, and only for those that no other file has. Beside other manifests, a cluster's export
-that repeats one of them or is too large is a backup. All of it is skipped, or it would bring deleted resources back.
+The JSON files in a directory are often unrelated, or are exports of its YAML files. They therefore have special rules:
+
+- Only Forebay's resources and Secrets are read from them, and only those that no other file defines.
+- A JSON export from a cluster counts as a backup if it repeats another manifest, or if it exceeds the size limit and
+  other manifests exist. A backup is skipped entirely, because it could bring deleted resources back.
+
+This module imports the resource models only when it needs them, because the package `forebay-client` includes it for
+its test fixture, but has no models.
 """
 
 import os
@@ -11,13 +16,11 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from forebay.api.document import Document, parse_documents
-from forebay.api.errors import ManifestError, SecretError
+from forebay.api.errors import ManifestError, SecretError, Violation
 from forebay.api.foreign_objects import SHARED_KINDS, is_foreign, is_mistyped_list
-from forebay.api.kubectl_forms import adopt_kubectl_forms
-from forebay.api.secrets import is_secret, read_secret
+from forebay.api.kinds import GROUP, RESOURCE_KINDS, VERSION
+from forebay.api.secret_manifests import is_secret, read_secret
 from forebay.api.text_file import MAX_TEXT_BYTES, decode_text, read_standard_input, read_text
-from forebay.api.v1alpha1 import API_VERSION, KINDS
-from forebay.api.violations import Violation
 
 SUFFIXES = (".yaml", ".yml")
 KUSTOMIZATION_FILES = ("kustomization.yaml", "kustomization.yml", "Kustomization")
@@ -28,26 +31,39 @@ KUSTOMIZATION_FIELDS = frozenset(
 )
 MAX_KUSTOMIZATION_DEPTH = 20
 BUILD_REMEDY = "run `kubectl kustomize {directory} > all.yaml` and specify that file"
-LIST_KINDS = ("List", "SecretList", *(f"{kind}List" for kind in KINDS))
+LIST_KINDS = ("List", "SecretList", *(f"{kind}List" for kind in RESOURCE_KINDS))
 _FOREBAY_JSON = re.compile(r'"apiVersion"\s*:\s*"forebay', re.IGNORECASE)
 _EXPORT_JSON = re.compile(r'"resourceVersion"\s*:\s*"[0-9]')
 _MANIFEST_START = re.compile(r'[^{]*\{[^"]*"(?:apiVersion|kind|metadata|spec|items)"')
-_KIND_JSON = re.compile(rf'"kind"\s*:\s*"(?:Secret|{"|".join(KINDS)})(?:List)?"')
+_KIND_JSON = re.compile(rf'"kind"\s*:\s*"(?:Secret|{"|".join(RESOURCE_KINDS)})(?:List)?"')
 _ByName = dict[tuple[str, str], list[Document]]
 
 
 def find_documents(
     paths: Iterable[Path], problems: list[str], warnings: list[str] | None = None, *, salvage: bool = False
 ) -> Iterator[Document]:
-    """Yield one document for each resource and Secret, and append read errors to `problems`. `-` is standard input.
+    """Read the manifest files at `paths`, and yield one document for each resource and Secret.
 
-    With `salvage`, a syntax error spoils only its own document instead of the file, but line numbers are wrong.
+    The path `-` is standard input. Read errors are appended to `problems`. Normally, a syntax error makes its whole
+    file unreadable. With `salvage`, the file's other documents are still read, but their line numbers are wrong.
     """
-    return _Finder(problems, [] if warnings is None else warnings, salvage=salvage).find_all(paths)
+    from forebay.api.kubectl_forms import adopt_kubectl_forms
+
+    for document in _Finder(problems, [] if warnings is None else warnings, salvage=salvage).find_all(paths):
+        adopt_kubectl_forms(document)
+        yield document
+
+
+def find_literal_documents(paths: Iterable[Path], problems: list[str], warnings: list[str]) -> Iterator[Document]:
+    """Read the manifest files at `paths`, and yield each resource and Secret with its values as written.
+
+    Unlike `find_documents`, it does not convert values such as `1e+06`, so it need not import the resource models.
+    """
+    return _Finder(problems, warnings, salvage=False).find_all(paths)
 
 
 class _Finder:
-    """Reads paths, and whatever their kustomizations include."""
+    """Finds the manifests in files and directories, including those that kustomization files refer to."""
 
     def __init__(self, problems: list[str], warnings: list[str], *, salvage: bool) -> None:
         self._salvage = salvage
@@ -55,7 +71,10 @@ class _Finder:
         self._warnings = warnings
         self._included: set[tuple[Path, str]] = set()
         self._json_files: dict[tuple[Path, str], Path] = {}
-        """The JSON files of directories that may have manifests, by real path and kustomization's namespace."""
+        """The JSON files that were found in directories and may contain manifests.
+
+        Each key is a file's resolved path, and the namespace that a kustomization gives its manifests.
+        """
 
     def find_all(self, paths: Iterable[Path]) -> Iterator[Document]:
         by_name: _ByName = {}
@@ -74,9 +93,12 @@ class _Finder:
                 yield from self._add_json(file, namespace, by_name)
 
     def _add_json(self, file: Path, namespace: str, others: _ByName) -> Iterator[Document]:
-        """Yield what a directory's JSON file adds to the other files."""
+        """Yield the manifests of a directory's JSON file that the other files do not already define.
+
+        A file that looks like a backup of the other manifests is skipped with a warning.
+        """
         text = _preview(file)
-        may_be_backup = bool(_EXPORT_JSON.search(text)) and any(kind in KINDS for kind, _ in others)
+        may_be_backup = bool(_EXPORT_JSON.search(text)) and any(kind in RESOURCE_KINDS for kind, _ in others)
         if may_be_backup and file.stat().st_size > MAX_TEXT_BYTES:
             self._warnings.append(f"{file}: is skipped as a backup: it exceeds the limit of {MAX_TEXT_BYTES:,} bytes")
             return
@@ -88,7 +110,7 @@ class _Finder:
             else:
                 self._warnings += [f"{problem} (the file is skipped)" for problem in error.problems]
             return
-        originals = [_original(each, others.get(_name(each), ())) for each in documents]
+        originals = [_original(document, others.get(_name(document), ())) for document in documents]
         is_backup = may_be_backup and any(originals)
         for document, original in zip(documents, originals, strict=True):
             if original:
@@ -99,7 +121,7 @@ class _Finder:
                 self._skip(document, "its file is a backup of other manifests; to use it, give it a file of its own")
 
     def _accept(self, document: Document) -> Iterator[Document]:
-        """Yield the document unless it is another program's or has unreadable values."""
+        """Yield a manifest, unless it belongs to another program or has values that could not be parsed."""
         if is_foreign(document.value) and not _is_joined(document):
             if _kind(document) in SHARED_KINDS:
                 self._skip(document, f"its apiVersion, {document.value['apiVersion']:.60}, is not Forebay's")
@@ -111,7 +133,6 @@ class _Finder:
             return
         for path, doubt in document.doubts.items():
             self._warnings.append(f"{document.location(path)}: {Violation(path, doubt)}")
-        adopt_kubectl_forms(document)
         yield document
 
     def _skip(self, document: Document, reason: str) -> None:
@@ -139,16 +160,12 @@ class _Finder:
             self._problems += error.problems
 
     def _read_json(self, file: Path, namespace: str) -> Iterator[Document]:
-        """Yield the objects and valid Secrets of a JSON file. Raises `ManifestError`."""
+        """Yield the Kubernetes objects in a JSON file, except malformed Secrets. Raises `ManifestError`."""
         parsed = parse_documents(str(file), read_text(file))
-        for document in [item for each in parsed for item in _manifests(each, namespace)]:
-            if is_secret(document.value):
-                try:
-                    read_secret(document.value)
-                except SecretError as error:
-                    self._skip(document, str(error))
-                    continue
-            if isinstance(document.value, list):
+        for document in [item for source in parsed for item in _manifests(source, namespace)]:
+            if is_secret(document.value) and (problem := _secret_problem(document)):
+                self._skip(document, problem)
+            elif isinstance(document.value, list):
                 self._warnings.append(f"{document.location()}: an array is skipped; put its manifests in a List")
             elif _is_object(document.value):
                 yield document
@@ -183,6 +200,15 @@ class _Finder:
                 yield from self._find(path, namespace, depth + 1)
 
 
+def _secret_problem(document: Document) -> str:
+    """Return the error message for a malformed Secret manifest, or an empty string if it is valid."""
+    try:
+        read_secret(document.value)
+    except SecretError as error:
+        return str(error)
+    return ""
+
+
 def _check_kustomization(document: Document, directory: Path) -> None:
     document.check()
     fields = document.value
@@ -200,7 +226,10 @@ def _check_kustomization(document: Document, directory: Path) -> None:
 
 
 def _manifests(document: Document, namespace: str) -> Iterator[Document]:
-    """Yield the document or, for a list, its items. A non-empty `namespace` replaces theirs."""
+    """Yield the manifests in a document: the items of a Kubernetes List, or else the document itself.
+
+    If `namespace` is not empty, it replaces the namespace of each manifest.
+    """
     if _kind(document) not in LIST_KINDS:
         if is_mistyped_list(document.value):
             raise document.error(("kind",), f"{_kind(document)!r:.60} has Forebay's resources as items; use List")
@@ -222,7 +251,7 @@ def _manifests(document: Document, namespace: str) -> Iterator[Document]:
 
 
 def _is_joined(document: Document) -> bool:
-    """Return whether a missing `---` may hide a manifest of another type in a document."""
+    """Return whether a YAML document may be two manifests without the `---` between them."""
     return ("apiVersion",) in document.flaws or ("kind",) in document.flaws
 
 
@@ -243,7 +272,10 @@ def _name(document: Document) -> tuple[str, str]:
 
 
 def _original(copy: Document, namesakes: Iterable[Document]) -> Document | None:
-    """Return the document that `copy` repeats. An export states the namespace that its original may omit."""
+    """Return the manifest among `namesakes` that the exported manifest `copy` duplicates, or None.
+
+    An original without a namespace also matches, because an export always states one.
+    """
     for other in namesakes:
         is_same_namespace = _metadata(other, "namespace") in ("", _metadata(copy, "namespace") or "default")
         if is_same_namespace and not is_foreign(other.value):
@@ -252,13 +284,16 @@ def _original(copy: Document, namesakes: Iterable[Document]) -> Document | None:
 
 
 def _is_object(value: object) -> bool:
-    """Return whether JSON is meant as a Kubernetes object, even if one of the fields that say so is missing."""
+    """Return whether a JSON value looks like a Kubernetes object.
+
+    A Forebay resource counts even if it lacks one of `apiVersion`, `kind` and `metadata`.
+    """
     if not isinstance(value, dict):
         return False
-    if value.get("apiVersion") == API_VERSION:
+    if value.get("apiVersion") == f"{GROUP}/{VERSION}":
         return True
     if "apiVersion" not in value:
-        return "metadata" in value and str(value.get("kind")) in KINDS
+        return "metadata" in value and str(value.get("kind")) in RESOURCE_KINDS
     return "metadata" in value and "kind" in value
 
 
@@ -280,7 +315,10 @@ def _kind(document: Document) -> object:
 
 
 def _files(path: Path) -> list[Path]:
-    """Return the path itself or, for a directory, its kustomization or else its manifest files sorted by name."""
+    """Return the files to read for a path, which is a file or a directory.
+
+    For a directory, that is its kustomization file if it has one. Otherwise, it is the manifest files, sorted by name.
+    """
     if not path.is_dir():
         return [path]
     if kustomizations := [path / name for name in KUSTOMIZATION_FILES if (path / name).is_file()]:

@@ -2,33 +2,15 @@
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from difflib import get_close_matches
-from typing import Any, NamedTuple, get_args
+from typing import Any, get_args
 
 from pydantic import BaseModel, ValidationError
 from pydantic_core import ErrorDetails
 
+from forebay.api.errors import Path as Path
+from forebay.api.errors import Violation as Violation
 from forebay.api.model import Model
 from forebay.api.values import quote_value
-
-Path = tuple[str | int, ...]
-"""The keys and list indexes that lead from a resource to a field."""
-
-
-class Violation(NamedTuple):
-    """A validation error in one field of a resource."""
-
-    path: Path
-    """Location of the field."""
-    description: str
-    """The error and its remedy."""
-
-    @property
-    def field(self) -> str:
-        """The path as a string, such as `spec.hosts[0]`."""
-        return "".join(f"[{part}]" if isinstance(part, int) else f".{part}" for part in self.path).removeprefix(".")
-
-    def __str__(self) -> str:
-        return f"{self.field}: {self.description}" if self.path else self.description
 
 
 def violations(error: ValidationError, model: type[Model]) -> list[Violation]:

@@ -1,13 +1,9 @@
-"""Reads an application's manifests, and adapts them to a test: free ports on loopback, and a Redis of its own."""
+"""Adapts an application's manifests to a test: free ports on loopback, and a Redis of its own."""
 
-import json
 import os
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping
-from pathlib import Path
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any, TypeAlias
-
-from forebay.testing.errors import StartError
 
 Manifest: TypeAlias = str | os.PathLike[str] | Mapping[str, Any]
 Resource: TypeAlias = dict[str, Any]
@@ -20,11 +16,14 @@ DEFAULT_PORTS = {
     "ConduitNode": {"grpc": 7449, "health": 9449, "udp": 7448},
     "Shovel": {"grpc": 7680, "health": 9680},
 }
-"""The listeners that each kind of service opens even if its manifest omits them."""
+"""Default ports of the listeners that a service opens even if its manifest omits them, by kind of service."""
 OPTIONAL_PORTS = {"Router": {"tcp": 7730, "udp": 7720}, "ConduitNode": {"tcp": 7448}}
-"""The other listeners whose ports can appear in a peer's address."""
+"""Default ports of the optional listeners, by kind of service.
+
+Such a listener opens only if a manifest enables it. Another service's manifest may use its default port in a peer
+address.
+"""
 PEER_ADDRESS = re.compile(r"(?:(udp|tcp)/)?([^/:]+):(\d+)")
-SUFFIXES = (".yaml", ".yml", ".json")
 SPILL_MEMORY = "256MiB"
 
 
@@ -34,7 +33,7 @@ def resource(kind: str, name: str, spec: Mapping[str, Any]) -> Resource:
 
 
 def default_resources() -> list[Resource]:
-    """Return one service of each of the five kinds."""
+    """Return the default test manifests: one Store, Outfeed, Announcer, Router and ConduitNode."""
     spilling = {"spillRef": {"name": "test"}}
     return [
         resource("Store", "test", {"fsync": {"mode": "none"}, "storage": {"freeLimit": "64MiB"}}),
@@ -45,59 +44,9 @@ def default_resources() -> list[Resource]:
     ]
 
 
-def read_manifests(manifests: Iterable[Manifest]) -> list[Resource]:
-    """Return copies of the resources in mappings, files and directories. Raises `StartError`."""
-    found: list[Resource] = []
-    for manifest in manifests:
-        if isinstance(manifest, Mapping):
-            found += _resources_in(_as_json(dict(manifest)), manifest)
-        else:
-            found += _read_path(Path(manifest))
-    return found
-
-
-def _as_json(document: object) -> object:
-    return json.loads(json.dumps(document, default=str))
-
-
-def _read_path(path: Path) -> Iterator[Resource]:
-    files = sorted(each for each in path.iterdir() if each.suffix in SUFFIXES) if path.is_dir() else [path]
-    for file in files:
-        if file.stem == "kustomization":
-            raise StartError(f"{file} is a kustomization: save the output of `kubectl kustomize`, and pass that file")
-        try:
-            for document in _parse(file):
-                yield from _resources_in(_as_json(document), file)
-        except (OSError, ValueError, TypeError, RecursionError) as error:
-            raise StartError(f"cannot read the manifest {file}: {error}") from error
-
-
-def _parse(file: Path) -> list[object]:
-    text = file.read_text("utf-8-sig")
-    if file.suffix == ".json":
-        return [json.loads(text)]
-    try:
-        import yaml
-    except ImportError:
-        raise StartError(f"reading {file} needs PyYAML: run `pip install pyyaml`") from None
-    try:
-        return [each for each in yaml.safe_load_all(text) if each is not None]
-    except yaml.YAMLError as error:
-        raise ValueError(error) from error
-
-
-def _resources_in(document: object, source: Manifest) -> list[Resource]:
-    if not isinstance(document, dict) or not isinstance(document.get("kind"), str):
-        origin = "a mapping" if isinstance(source, Mapping) else source
-        raise StartError(f"{origin} has a document without a `kind`: pass only Kubernetes manifests")
-    if document["kind"] == "List" and isinstance(document.get("items"), list):
-        return [each for item in document["items"] for each in _resources_in(item, source)]
-    return [document]
-
-
 def services_in(resources: Iterable[Resource]) -> list[Resource]:
     """Return the resources that run as services."""
-    return [each for each in resources if each["kind"] in DEFAULT_PORTS and _is_forebay(each)]
+    return [item for item in resources if item["kind"] in DEFAULT_PORTS and _is_forebay(item)]
 
 
 def name_of(found: Resource) -> str:
@@ -126,8 +75,8 @@ def assign_ports(resources: list[Resource], reserve: Callable[[], int]) -> None:
                 moved[f"{name_of(service)}-{kind.lower()}", "udp" if name == "udp" else "tcp", former] = port
             listener["port"] = port
             listener.pop("address", None)
-    for each in filter(_is_forebay, resources):
-        spec = _section(each, "spec")
+    for manifest in filter(_is_forebay, resources):
+        spec = _section(manifest, "spec")
         for field in ("peers", "addresses"):
             if isinstance(spec.get(field), list):
                 transport = "udp" if spec.get("transport") == "udp" else "tcp"
@@ -148,13 +97,17 @@ def _moved_address(address: object, transport: str, moved: Mapping[tuple[str, st
 
 
 def provide_spills(resources: list[Resource]) -> None:
-    """Make every Spill an embedded server, so that no test writes to a real one, and add those that are missing."""
+    """Change every Spill (Redis) resource to use an embedded server, so that no test writes to a real Redis.
+
+    Also add any Spill that a service refers to but the manifests lack.
+    """
     present = set()
-    for spill in (each for each in resources if each["kind"] == "Spill" and _is_forebay(each)):
+    for spill in (item for item in resources if item["kind"] == "Spill" and _is_forebay(item)):
         spec = _section(spill, "spec")
         for field in ("url", "urlFrom", "tls"):
             spec.pop(field, None)
-        spec.setdefault("managed", {"memory": SPILL_MEMORY})
+        if spec.get("managed") is None:
+            spec["managed"] = {"memory": SPILL_MEMORY}
         present.add((_namespace_of(spill), name_of(spill)))
     for service in services_in(resources):
         reference = _section(service, "spec").get("spillRef")
@@ -167,7 +120,7 @@ def provide_spills(resources: list[Resource]) -> None:
 
 
 def _namespace_of(found: Resource) -> str:
-    return str(_section(found, "metadata").get("namespace", "default"))
+    return str(_section(found, "metadata").get("namespace") or "default")
 
 
 def _is_forebay(found: Resource) -> bool:
@@ -175,7 +128,10 @@ def _is_forebay(found: Resource) -> bool:
 
 
 def _section(parent: dict[str, Any], key: str) -> dict[str, Any]:
-    """Return a nested mapping, which is added if it is missing. Another value is left for the service to report."""
+    """Return the mapping `parent[key]`, creating it if it is missing.
+
+    If the value is not a mapping, leave it for the service to report, and return an empty dict.
+    """
     if parent.get(key) is None:
         parent[key] = {}
     section = parent[key]

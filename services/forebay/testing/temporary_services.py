@@ -1,7 +1,6 @@
 """Runs the services of any manifests in a child process, with a temporary data directory and free ports."""
 
 import asyncio
-import json
 import os
 import shutil
 import socket
@@ -18,6 +17,7 @@ from typing import TYPE_CHECKING, ClassVar, Self
 
 from forebay.runtime.errors import ArgumentError, ForebayError
 from forebay.testing.errors import StartError
+from forebay.testing.manifest_io import format_manifests, read_manifests
 from forebay.testing.manifests import (
     Manifest,
     Resource,
@@ -26,7 +26,6 @@ from forebay.testing.manifests import (
     name_of,
     port_of,
     provide_spills,
-    read_manifests,
     services_in,
 )
 from forebay.util.cancellation import clean_up, open_in_thread
@@ -37,7 +36,7 @@ if TYPE_CHECKING:
 HOST = "127.0.0.1"
 START_SECONDS = 120.0
 STOP_SECONDS = 30.0
-"""Time for a Redis of the services to save its data and exit."""
+"""Seconds to wait after SIGTERM for the temporary services' embedded Redis to save its data and exit."""
 POLL_SECONDS = 0.02
 
 
@@ -58,11 +57,11 @@ class TemporaryServices:
     _subject: ClassVar[str] = "the temporary services"
 
     def __init__(self, *manifests: Manifest) -> None:
-        """Describe the services.
+        """Choose the services to run. They start when the `with` block is entered.
 
         Args:
-            *manifests: YAML or JSON files, directories of them, or resources as mappings. By default, there is one
-                service of each of the five kinds.
+            *manifests: Files and directories, which are read as by `forebay validate`, or resources as mappings. By
+                default, there is one service of each kind except Shovel.
         """
         self._manifest_sources = manifests
         self._running_resources: list[Resource] = []
@@ -148,7 +147,7 @@ class TemporaryServices:
         return self._clients.enter_context(SyncAnnouncerClient(self.address_of("Announcer", name)))
 
     def router(self, name: str | None = None) -> "SyncProcess":
-        """Return a new blocking process of a Router."""
+        """Return a new `SyncProcess`, the blocking client of a Router."""
         from forebay.client.sync import SyncProcess
 
         return self._clients.enter_context(SyncProcess(self.address_of("Router", name), "test"))
@@ -160,16 +159,22 @@ class TemporaryServices:
         return self._clients.enter_context(SyncConduitClient(self.address_of("ConduitNode", name)))
 
     def stop(self) -> None:
-        """Kill the services, to test an outage. Their confirmed messages remain. With a Spill, they get SIGTERM."""
+        """Kill the services, to test an outage.
+
+        Messages that they have confirmed are kept. If the manifests include a Spill, the services get SIGTERM first, so
+        that its embedded Redis stops too.
+        """
         if self._process is not None:
             with self._process as process:
-                if any(each["kind"] == "Spill" for each in self._running_resources):
+                if any(item["kind"] == "Spill" for item in self._running_resources):
                     _stop_with_redis(process)
                 process.kill()
             self._process = None
 
     def start(self) -> None:
         """Start the services again after `stop`, and wait until they are ready.
+
+        An existing client takes up to three seconds to reconnect. Until then, its calls that are not retried fail.
 
         Raises:
             StartError: They exited, or were not ready within two minutes.
@@ -178,7 +183,7 @@ class TemporaryServices:
         if self._process is not None:
             return
         manifest = self._path("manifests.yaml")
-        manifest.write_text("\n---\n".join(map(json.dumps, self._running_resources)))
+        manifest.write_text(format_manifests(self._running_resources))
         command = [*self._command(), "up", "--no-console", "-f", str(manifest), "--data", str(self._path("data"))]
         # The application's own settings, such as FOREBAY_REDIS or a tracing endpoint, are not meant for these services.
         environment = {name: value for name, value in os.environ.items() if not name.startswith(("FOREBAY_", "OTEL_"))}
@@ -198,7 +203,11 @@ class TemporaryServices:
         return resources
 
     def _reserve_port(self) -> int:
-        """Return a free port. While it is bound here, a service can listen on it, but nobody else is assigned it."""
+        """Reserve a free port, and return its number.
+
+        The port stays bound with `SO_REUSEADDR`, so a service can listen on it, but the OS does not assign it to anyone
+        else.
+        """
         while True:
             reservation = self._reservations.enter_context(socket.socket())
             reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -211,9 +220,9 @@ class TemporaryServices:
     def _service(self, kind: str, name: str | None) -> Resource:
         self._path()
         services = services_in(self._running_resources)
-        found = [each for each in services if each["kind"] == kind and name in (None, name_of(each))]
+        found = [service for service in services if service["kind"] == kind and name in (None, name_of(service))]
         if len(found) != 1:
-            choices = ", ".join(f"{each['kind']} {name_of(each)}" for each in services)
+            choices = ", ".join(f"{service['kind']} {name_of(service)}" for service in services)
             wanted = f"{kind} {name}" if name else kind
             raise ArgumentError("service", f"{wanted} matches {len(found)} services: name one of {choices}")
         return found[0]
@@ -230,8 +239,8 @@ class TemporaryServices:
 
     def _is_ready(self) -> bool:
         # A Shovel is not awaited, because one of its ends may be outside the test.
-        services = [each for each in services_in(self._running_resources) if each["kind"] != "Shovel"]
-        return all(_answers(port_of(each, "health")) for each in services)
+        services = [item for item in services_in(self._running_resources) if item["kind"] != "Shovel"]
+        return all(_answers(port_of(service, "health")) for service in services)
 
     def _command(self) -> list[str]:
         if find_spec("forebay.cli") is not None:
@@ -255,7 +264,10 @@ def _answers(health_port: int | None) -> bool:
 
 
 def _stop_with_redis(process: "subprocess.Popen[bytes]") -> None:
-    """Stop the command with SIGTERM, because its embedded Valkey would outlive SIGKILL."""
+    """Send SIGTERM to the process that runs the services, and wait for it to exit.
+
+    SIGKILL would leave its embedded Valkey (Redis) server running.
+    """
     process.terminate()
     with suppress(subprocess.TimeoutExpired):
         process.wait(STOP_SECONDS)

@@ -1,6 +1,7 @@
 """`TemporaryServices` runs the manifests that users have, and leaves nothing behind."""
 
 import asyncio
+import json
 import sys
 from contextlib import suppress
 
@@ -84,13 +85,27 @@ async def test_external_spill_is_replaced_keeps_its_data_in_an_outage_and_ends()
         ("a.json", "{", "cannot read the manifest"),
         ("a.yaml", "- 1", "without a `kind`"),
         ("a.yaml", "", "have no service"),
-        ("kustomization.yaml", "resources: []", "kubectl kustomize"),
+        ("kustomization.yaml", "patches: [{path: a.yaml}]", "kubectl kustomize"),
     ],
 )
 def test_unusable_manifest_is_named(tmp_path, name, content, problem):
     (tmp_path / name).write_text(content)
     with pytest.raises(StartError, match=problem), TemporaryServices(tmp_path):
         pass
+
+
+def test_services_run_a_kustomization_with_the_values_that_helm_writes(tmp_path):
+    (tmp_path / "kustomization.yaml").write_text("resources: [store.yaml]")
+    store = json.dumps(resource("Store", "shop", {}))
+    queue = """
+apiVersion: forebay.dev/v1alpha1
+kind: StoreQueue
+metadata: {name: y, namespace: null, annotations: {note: \U0001f680}}
+spec: {storeRef: {name: shop}, deliveryLimit: 1e+02, alwaysPersistent: y, ackTimeout: null}
+"""
+    (tmp_path / "store.yaml").write_text(f"{store}\n---{queue}", "utf-16")
+    with TemporaryServices(tmp_path) as services:
+        assert services.store().queue("y").status.name == "y"
 
 
 def test_missing_parts_are_named_with_their_remedy(monkeypatch):
