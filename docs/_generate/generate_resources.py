@@ -9,6 +9,7 @@ import re
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from functools import cache, partial
+from inspect import getdoc
 from pathlib import Path
 from typing import NamedTuple
 
@@ -174,7 +175,7 @@ def shared_page() -> str:
     for heading, found_rows in listener_rows().items():
         parts += [f"## {heading}\n", LISTENER_NOTE, table(found_rows)]
     for model, heading in SHARED.items():
-        parts += [f"## {heading}\n", f"{model.__doc__}\n", table(without_repeated_objects(rows(model, "")))]
+        parts += [f"## {heading}\n", f"{getdoc(model)}\n", table(without_repeated_objects(rows(model, "")))]
         if found := rules(model):
             parts += ["Validation rules:\n", bullets(found)]
     return "\n".join(parts)
@@ -206,7 +207,7 @@ def kind_page(name: str) -> str:
     parts = [
         f"# {name}\n",
         NOTICE,
-        f"{kind.__doc__}\n",
+        f"{getdoc(kind)}\n",
         f"See also the [guide](../../{PAGES[name].guide}) and the [conventions](index.md#conventions).\n",
         f"```yaml\n{example(name)}```\n",
         "## Required and common fields\n",

@@ -5,7 +5,7 @@ from typing import Any
 
 import griffe
 
-INTERNAL = re.compile(r"\. Internal[.:;]")
+INTERNAL = re.compile(r"\.\s+Internal[.:;]")
 """The mark by which tests/compat/surface.py also excludes a member from the compatibility promise."""
 
 

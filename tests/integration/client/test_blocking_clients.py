@@ -1,6 +1,5 @@
 """The blocking clients of all five services, against the services of `TemporaryServices`."""
 
-import inspect
 import pickle
 import socket
 import subprocess
@@ -12,10 +11,18 @@ from unittest.mock import AsyncMock
 
 import pytest
 
-from forebay.client import TIMEOUT_ERRORS, ClientError, ClosedError, DeadlineExceededError, NotFoundError, Outcome
+from forebay.client import (
+    TIMEOUT_ERRORS,
+    ClientError,
+    ClosedError,
+    DeadlineExceededError,
+    NotFoundError,
+    Outcome,
+    UnavailableError,
+)
 from forebay.client.conduitservice import Publisher
 from forebay.client.router import Dropped, NoReplyError, Process, QueueLimits, RegistrationError
-from forebay.client.sync import SyncConduitClient, SyncProcess, SyncPublisher
+from forebay.client.sync import SyncConduitClient, SyncProcess
 from forebay.pb.announcer.v1.announcer_pb2 import ClientAnnounce
 from forebay.testing import TemporaryServices
 from support.common.eventually import eventually
@@ -252,6 +259,6 @@ def test_process_tries_again_after_it_has_found_no_router(services, monkeypatch)
         assert process.attached
 
 
-def test_blocking_method_has_the_signature_and_help_of_the_asyncio_one():
-    assert inspect.signature(SyncPublisher.deliver) == inspect.signature(Publisher.deliver)
-    assert SyncPublisher.deliver.__doc__ == Publisher.deliver.__doc__
+def test_first_attach_does_not_wait_for_its_node():
+    with SyncConduitClient(f"127.0.0.1:{free_port()}", timeout=None) as client, pytest.raises(UnavailableError):
+        client.attach()

@@ -1,5 +1,6 @@
 """When a program ends, the jobs of its unclosed worker finish before Python's cleanup, or are not acknowledged."""
 
+import subprocess
 import sys
 from functools import partial
 from uuid import uuid4
@@ -74,10 +75,32 @@ def test_job_that_runs_into_the_cleanup_stays_in_the_queue(run, program):
         unclosed_programs.exit_hook_closes_the_worker,
         unclosed_programs.exit_hook_stops_and_joins_the_worker,
         unclosed_programs.exit_hook_is_older_than_the_temporary_directory,
+        unclosed_programs.exit_hook_is_older_than_the_start,
     ],
 )
 def test_exit_hook_that_ends_the_worker_finishes_a_job_of_any_length(run, program):
     assert run(program) == (["first"], 1, "")
+
+
+@pytest.mark.parametrize("run", ["script"], indirect=True)
+def test_worker_that_starts_after_the_main_thread_finishes_its_job_between_the_last_thread_and_the_hooks(run):
+    assert run(unclosed_programs.worker_starts_after_the_main_thread) == (["first"], 1, "")
+
+
+def test_only_the_first_start_of_a_worker_replaces_the_shutdown_of_threads(broker, shared_store):
+    program = f"""
+import threading
+seen = [threading._shutdown]
+from forebay.client.sync import SyncStore
+store = SyncStore({shared_store.address!r}, timeout=None)
+for worker in [store.worker("jobs", print) for _ in range(2)]:
+    seen.append(threading._shutdown)
+    with worker:
+        seen.append(threading._shutdown)
+print(*map(seen.index, seen))
+"""
+    result = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True)
+    assert result.stdout == "0 0 2 2 2\n"
 
 
 @pytest.mark.parametrize("run", [SCRIPT], indirect=True)

@@ -14,18 +14,12 @@ class SyncAnnouncerClient(SyncClient[AnnouncerClient]):
             [swarm] = announcer.scrape(info_hash)
     """
 
-    announce = blocking(AnnouncerClient.announce)
-    """Send a batch of announces, and return their answers."""
-    scrape = blocking(AnnouncerClient.scrape)
-    """Get the seeder, leecher and download counts of torrents."""
-    forwarders = blocking(AnnouncerClient.forwarders)
-    """List the forwarders."""
-    enable = blocking(AnnouncerClient.enable)
-    """Enable a disabled or suspended forwarder."""
-    queue = blocking(AnnouncerClient.queue)
-    """Get the status of the forwarding queue."""
-    swarms = listing(AnnouncerClient.swarms)
-    """Iterate over all swarms."""
+    announce = blocking(AnnouncerClient.announce, "Send a batch of announces, and return their answers.")
+    scrape = blocking(AnnouncerClient.scrape, "Get the seeder, leecher and download counts of torrents.")
+    forwarders = blocking(AnnouncerClient.forwarders, "List the forwarders.")
+    enable = blocking(AnnouncerClient.enable, "Enable a disabled or suspended forwarder.")
+    queue = blocking(AnnouncerClient.queue, "Get the status of the forwarding queue.")
+    swarms = listing(AnnouncerClient.swarms, "Iterate over all swarms.")
 
     def _connect(self) -> AnnouncerClient:
         return AnnouncerClient.connect(self._address, self._tls)

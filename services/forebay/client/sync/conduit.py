@@ -21,33 +21,53 @@ from forebay.client.secret import mount_of, read_pods
 from forebay.client.sync.background import LOOP, SyncClient
 from forebay.client.sync.callback_thread import CallbackThread
 from forebay.client.sync.end_future import EndFuture
+from forebay.client.sync.method_help import documented_like
+from forebay.client.sync.unreachable_publishers import UnreachablePublishers
 from forebay.client.sync.wrapping import Receiver, SyncHandle, blocking, listing, opening, refuse_async, without_exit
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 from forebay.runtime.arguments import Directory, Seconds, as_seconds
 
 
 class SyncPublisher(SyncHandle[Publisher]):
-    """A blocking conduit `Publisher`, whose methods take the same arguments. Concurrent calls share requests."""
+    """A blocking version of the conduit `Publisher`, whose methods take the same arguments.
 
-    publish = blocking(Publisher.publish)
-    """Publish a batch, and return its outcome."""
-    deliver = blocking(Publisher.deliver)
-    """Publish samples until a subscription has taken each, and return the number of attempts."""
-    drained = blocking(Publisher.drained)
-    """Wait until the subscribers have acknowledged all samples sent so far."""
-    matched = blocking(Publisher.matched)
-    """Return whether samples would reach a subscriber now."""
-    obstacle = blocking(Publisher.obstacle)
-    """Return why samples would not be delivered now, or an empty string."""
+    The batches of concurrent calls can be sent in one gRPC request.
+    """
+
+    publish = blocking(Publisher.publish, "Publish a batch, and wait for its outcome.")
+    deliver = blocking(
+        Publisher.deliver,
+        """Publish samples until a subscription has taken each, and return the number of attempts.
+
+        Samples may arrive more than once. The call waits while there is an `obstacle`, such as a missing subscriber.
+        Its only time limit is the client's `timeout`, after which it raises `DeadlineExceededError`.
+        """,
+    )
+    """Publish samples, and wait until each one is in the queue of at least one subscription.
+
+    The wait is limited by the client's `timeout`.
+    """
+    drained = blocking(Publisher.drained, "Wait until the subscribers have acknowledged all samples sent so far.")
+    matched = blocking(Publisher.matched, "Return whether samples would reach a subscriber now.")
+    obstacle = blocking(Publisher.obstacle, "Return why samples would not be delivered now, or an empty string.")
+
+    _finalizer: object = None
+    """A helper object that is garbage-collected together with this `SyncPublisher`.
+
+    Its finalizer marks the underlying asyncio publisher as unused, so that it can be closed.
+    """
 
     @property
     def unmatched(self) -> int:
-        """Number of accepted samples that no subscriber took."""
+        """Number of samples that the node accepted, but that reached no subscriber."""
         return self._target.unmatched
 
     @property
     def lost_samples(self) -> int:
-        """Number of accepted samples that a subscribing peer had not taken when it left."""
+        """Number of samples that the node accepted, but that are counted as lost for a subscribing peer.
+
+        This happens when the peer closes, or its session ends, before it has confirmed receiving them.
+        """
         return self._target.lost_samples
 
     def close(self) -> None:
@@ -58,11 +78,13 @@ class SyncPublisher(SyncHandle[Publisher]):
 class SyncSubscription(SyncHandle[Subscription]):
     """A blocking conduit `Subscription`. Iterate over it, or call `receive`."""
 
-    pull = blocking(Subscription.pull)
-    """Request the samples that peers have buffered for a pull subscription."""
+    pull = blocking(Subscription.pull, "Request the samples that peers have buffered for a pull subscription.")
 
     def __init__(self, target: Subscription, owner: "SyncAttachment") -> None:
-        """Applications use `SyncAttachment.subscribe`."""
+        """Wrap an asyncio `Subscription` for use from blocking code.
+
+        Applications get this object from `SyncAttachment.subscribe`.
+        """
         super().__init__(target, owner)
         self._receiver = Receiver(target, target._fill)
 
@@ -73,7 +95,7 @@ class SyncSubscription(SyncHandle[Subscription]):
 
     @property
     def interruptions(self) -> int:
-        """Number of reconnects, each of which may have cost samples."""
+        """Number of times that the subscription has reconnected. Samples may have been missed each time."""
         return self._target.interruptions
 
     def __iter__(self) -> Iterator[pb.Delivery]:
@@ -101,11 +123,16 @@ class SyncSubscription(SyncHandle[Subscription]):
 class SyncDurableConsumer(SyncHandle[Consumer]):
     """A blocking `Consumer` of a durable subscription. Iterate over it, or call `receive`."""
 
-    ack = blocking(Consumer.ack)
-    """Acknowledge a delivery and all earlier ones, and wait until the node has deleted them."""
+    ack = blocking(
+        Consumer.ack, "Acknowledge a delivery and all earlier ones, and wait until the node has deleted them."
+    )
+    """Acknowledge a delivery from `receive` or from a `for` loop, and all earlier ones."""
 
     def __init__(self, target: Consumer, owner: "SyncConduitClient") -> None:
-        """Applications use `SyncConduitClient.consume`."""
+        """Wrap the asyncio `Consumer` of a durable subscription for use from blocking code.
+
+        Applications get this object from `SyncConduitClient.consume`.
+        """
         super().__init__(target, owner)
         self._receiver = Receiver(target, target._fill)
 
@@ -131,7 +158,7 @@ class SyncDurableConsumer(SyncHandle[Consumer]):
         LOOP.get().call_soon_threadsafe(self._target.stop)
 
     def close(self) -> None:
-        """Leave the unacknowledged samples to the next consumer."""
+        """Close the consumer. Unacknowledged samples are delivered to the subscription's next consumer."""
         LOOP.run(partial(_release, self._client, self._target), None)
 
 
@@ -146,24 +173,21 @@ class SyncResponder(SyncHandle[QueryResponder]):
 class SyncAttachment(SyncHandle[Attachment]):
     """A blocking `Attachment`, whose methods take the same arguments. Create it with `SyncConduitClient.attach`."""
 
-    publisher = opening(Attachment.publisher, SyncPublisher)
-    """Declare a `SyncPublisher`."""
-    resource = blocking(Attachment.resource)
-    """Define a resource, and wait until all peers have accepted it."""
-    selection = blocking(Attachment.selection)
-    """Bind an ID to a URI pattern."""
-    binding = blocking(Attachment.binding)
-    """Declare an additional ID for the URI of a resource or selection."""
-    token = blocking(Attachment.token)
-    """Declare a liveliness token."""
-    undeclare = blocking(Attachment.undeclare)
-    """Withdraw a resource, selection, binding or token."""
+    resource = blocking(Attachment.resource, "Define a resource, and wait until the connected peers have accepted it.")
+    selection = blocking(Attachment.selection, "Bind an ID to a URI pattern.")
+    binding = blocking(Attachment.binding, "Declare an additional ID for the URI of a resource or selection.")
+    token = blocking(Attachment.token, "Declare a liveliness token.")
+    undeclare = blocking(Attachment.undeclare, "Withdraw a resource, selection, binding or token.")
 
     def __init__(self, target: Attachment, owner: "SyncConduitClient") -> None:
-        """Applications use `SyncConduitClient.attach`."""
+        """Wrap an asyncio `Attachment` (a session with a conduit node) for use from blocking code.
+
+        Applications get this object from `SyncConduitClient.attach`.
+        """
         super().__init__(target, owner)
         self._ended = EndFuture()
         self._ended.follow(target.ended)
+        self._unreachable = UnreachablePublishers()
 
     @property
     def attached(self) -> bool:
@@ -172,8 +196,42 @@ class SyncAttachment(SyncHandle[Attachment]):
 
     @property
     def ended(self) -> Future[None]:
-        """Completes when the attachment has closed, or with the error for which it has given up reconnecting."""
+        """A future that completes when this session with the node has closed.
+
+        If the client has given up reconnecting, the future fails with the error that caused that.
+        """
         return self._ended
+
+    @documented_like(Attachment.publisher)
+    def publisher(
+        self,
+        resource: int | str,
+        *,
+        reliable: bool | None = None,
+        congestion: "pb.Congestion | None" = None,
+        deadline: Seconds | None = None,
+        conduit: int = 0,
+        switching: bool = False,
+        history: int = 0,
+        merge: bool = False,
+    ) -> SyncPublisher:
+        """Declare a publisher. Reuse it for all samples of the resource, because declaring takes a round trip.
+
+        A publisher is closed automatically when it is garbage-collected, with two exceptions. Publishers with `history`
+        stay open. So does the first garbage-collected publisher for each combination of resource and options.
+        """
+        options: dict[str, Any] = {
+            "reliable": reliable,
+            "congestion": congestion,
+            "deadline": deadline,
+            "conduit": conduit,
+            "switching": switching,
+            "merge": merge,
+        }
+        publisher = opening(Attachment.publisher, SyncPublisher)(self, resource, history=history, **options)
+        if not history:  # Closing it would discard the history.
+            publisher._finalizer = self._unreachable.watch(publisher._target, (resource, *options.values()))
+        return publisher
 
     def subscribe(
         self,
@@ -185,7 +243,10 @@ class SyncAttachment(SyncHandle[Attachment]):
         queued_samples: int = 0,
         period: pb.Period | None = None,
     ) -> SyncSubscription:
-        """Declare a subscriber. See `Attachment.subscribe`."""
+        """Subscribe to the samples of a resource, or of all resources that match a pattern.
+
+        See `Attachment.subscribe`.
+        """
         return opening(Attachment.subscribe, SyncSubscription)(
             self, resource, mode=mode, history=history, slow=slow, queued_samples=queued_samples, period=period
         )
@@ -206,7 +267,10 @@ class SyncAttachment(SyncHandle[Attachment]):
 
 
 class _OwningClient(ConduitClient):
-    """Closes its attachments and consumers, which would otherwise remain on the shared loop."""
+    """A `ConduitClient` that also closes its open sessions and consumers when it is closed.
+
+    They would otherwise keep running on the background loop that all blocking clients share.
+    """
 
     def __init__(self, *arguments: Any) -> None:
         super().__init__(*arguments)
@@ -232,23 +296,19 @@ class SyncConduitClient(SyncClient[_OwningClient]):
     Example:
 
         with SyncConduitClient("127.0.0.1:7449") as client, client.attach("press") as attachment:
-            attachment.publisher("/plant/press/force").publish([b"17", b"18"])
+            force = attachment.publisher("/plant/press/force")
+            force.publish([b"17", b"18"])
     """
 
-    node = blocking(ConduitClient.node)
-    """Get the node's status."""
-    declarations = listing(ConduitClient.declarations)
-    """Iterate over the declarations of the node and its peers."""
-    close_session = blocking(ConduitClient.close_session)
-    """Close the session with a peer."""
-    create_subscription = blocking(ConduitClient.create_subscription)
-    """Create a durable subscription, or change the limits of an existing one."""
-    subscription = blocking(ConduitClient.subscription)
-    """Get a durable subscription."""
-    subscriptions = blocking(ConduitClient.subscriptions)
-    """List the durable subscriptions."""
-    delete_subscription = blocking(ConduitClient.delete_subscription)
-    """Delete a durable subscription and its samples."""
+    node = blocking(ConduitClient.node, "Get the node's status.")
+    declarations = listing(ConduitClient.declarations, "Iterate over the declarations of the node and its peers.")
+    close_session = blocking(ConduitClient.close_session, "Close the session with a peer.")
+    create_subscription = blocking(
+        ConduitClient.create_subscription, "Create a durable subscription, or change the limits of an existing one."
+    )
+    subscription = blocking(ConduitClient.subscription, "Get a durable subscription.")
+    subscriptions = blocking(ConduitClient.subscriptions, "List the durable subscriptions.")
+    delete_subscription = blocking(ConduitClient.delete_subscription, "Delete a durable subscription and its samples.")
 
     _list_pods: Callable[[], list[str]] | None = None
 
@@ -260,7 +320,10 @@ class SyncConduitClient(SyncClient[_OwningClient]):
         return client
 
     def attach(self, program: str = "", *, retry_timeout: Seconds = math.inf) -> SyncAttachment:
-        """Attach to the node now, to publish, subscribe and answer queries. See `ConduitClient.attach`."""
+        """Open a session with the node, in which to publish, subscribe and answer queries. See `ConduitClient.attach`.
+
+        If the node is down, this raises `UnavailableError` at once. `retry_timeout` applies only to later reconnects.
+        """
 
         async def attach(client: _OwningClient) -> SyncAttachment:
             attachment = await client.attach(program, retry_timeout=retry_timeout).__aenter__()
@@ -280,10 +343,10 @@ class SyncConduitClient(SyncClient[_OwningClient]):
         return self._call(consume)
 
     def query(self, uri: str, payload: bytes = b"", *, deadline: Seconds = 10.0) -> list[pb.QueryResponse]:
-        """Send a query to all peers, and return their responses. See `ConduitClient.query`."""
+        """Send a query to the connected peers, and return their responses. See `ConduitClient.query`."""
 
         async def query() -> list[pb.QueryResponse]:
-            return [each async for each in self._connected().query(uri, payload, deadline=deadline)]
+            return [reply async for reply in self._connected().query(uri, payload, deadline=deadline)]
 
         seconds = None if self._timeout is None else self._timeout + as_seconds("deadline", deadline)
         return LOOP.run(query, seconds, self._describe_timeout)

@@ -33,10 +33,23 @@ T = TypeVar("T")
 P = ParamSpec("P")
 
 _OPEN_PROCESSES: set["SyncProcess"] = set()
+_SEND_ERRORS = """
+
+Raises:
+    BadNameError: The address is invalid.
+    FieldTypeError: A field has an unsupported type.
+    MessageTooLargeError: The message exceeds `MAX_MESSAGE_BYTES` and has to pass a router.
+    ThreadEndedError: This thread has ended.
+    SendBufferFullError: The messages that wait for a stalled recipient exceed `ProcessSettings.max_bytes`.
+    DeadlineExceededError: A recipient stayed full until the process's timeout. Nothing was sent.
+"""
 
 
 class _Callback(threading.local):
-    """The process and the thread whose callback the calling OS thread runs, if it does."""
+    """Thread-local record of the Router callback that the current OS thread is running, if any.
+
+    It names the `SyncProcess` and the Router thread (message endpoint) that the callback belongs to.
+    """
 
     process: "SyncProcess | None" = None
     thread = ""
@@ -54,7 +67,10 @@ def _as_callback(function: Callable[P, T], process: "SyncProcess", thread: str) 
 
 
 def _after_drain(send: Callable[Concatenate[Thread, P], T]) -> Callable[Concatenate[Thread, P], Awaitable[T]]:
-    """Wait before sending, so that a call that times out has sent nothing."""
+    """Wrap a Router thread's send method so that it first waits for flow control, with `Thread.drain`.
+
+    Because the wait comes first, a call that times out has not sent its message.
+    """
 
     @wraps(send)
     async def call(thread: Thread, /, *arguments: P.args, **options: P.kwargs) -> T:
@@ -65,35 +81,63 @@ def _after_drain(send: Callable[Concatenate[Thread, P], T]) -> Callable[Concaten
 
 
 class SyncThread(SyncHandle[Thread]):
-    """A blocking Router `Thread`, whose methods take the same arguments. Any number of OS threads can share it."""
+    """A blocking version of the Router `Thread`, a named endpoint that sends and receives messages.
 
-    send = blocking(_after_drain(Thread.send))
-    """Send a message to a thread. It first waits while a recipient is full, so it needs no `drain`."""
-    multicast = blocking(_after_drain(Thread.multicast))
-    """Send a message to all members of a group, and wait like `send`."""
-    send_confirmed = blocking(Thread.send_confirmed)
-    """Send a message, and wait for its receipt."""
-    request = self_timed(Thread.request)
-    """Send a message, and return its reply. Its `timeout` replaces that of the process."""
-    reply = blocking(awaitable(Thread.reply))
-    """Reply to a request after its handler has returned."""
-    ack = blocking(awaitable(Thread.ack))
-    """Report a message as handled, with `manual_ack`."""
-    reject = blocking(awaitable(Thread.reject))
-    """Report a message as not handled, with `manual_ack`."""
-    join = blocking(awaitable(Thread.join))
-    """Join a group of this domain."""
-    leave = blocking(awaitable(Thread.leave))
-    """Leave a group."""
-    raise_alarm = blocking(awaitable(Thread.raise_alarm))
-    """Raise an alarm, which operators see in `forebay router alarms`."""
-    clear_alarm = blocking(awaitable(Thread.clear_alarm))
-    """Clear an alarm that this thread raised."""
-    stop = blocking(awaitable(Thread.stop))
-    """End the thread after the current message, without waiting for that. Its own callbacks may call it."""
+    Its methods take the same arguments. Any number of OS threads can share it.
+    """
+
+    send = blocking(
+        _after_drain(Thread.send), f"Wait while a recipient is full, and then send a message to a thread.{_SEND_ERRORS}"
+    )
+    """Send a message to a Router thread, after waiting until no recipient's queue is full.
+
+    Unlike with the asyncio method, there is no need to call `drain`.
+    """
+    multicast = blocking(
+        _after_drain(Thread.multicast),
+        f"Wait like `send`, and then send a message to the members of a group, at most once.{_SEND_ERRORS}",
+    )
+    """Send a message to a group of Router threads.
+
+    Unlike the asyncio method, it first waits until no recipient's queue is full.
+    """
+    send_confirmed = blocking(
+        Thread.send_confirmed,
+        """Send a message, and wait for its receipt. This also raises the errors of `send`.
+
+        Raises:
+            DroppedError: The message was dropped.
+            OutcomeUnknownError: The recipient was lost before it had sent the receipt.
+            DeadlineExceededError: The process's timeout has passed. The message may still be handled.
+        """,
+        result=None,
+    )
+    """Send a message, and wait for the recipient's acknowledgement.
+
+    Unlike the asyncio method, it returns None instead of a future.
+    """
+    request = self_timed(
+        Thread.request, "Send a message, and return its reply. Its `timeout` replaces that of the process."
+    )
+    reply = blocking(awaitable(Thread.reply), "Reply to a request after its handler has returned.")
+    ack = blocking(awaitable(Thread.ack), "Report a message as handled. Only a thread with `manual_ack` needs this.")
+    reject = blocking(awaitable(Thread.reject), "Report an unsettled message as not handled.")
+    join = blocking(awaitable(Thread.join), "Join a group of this domain.")
+    leave = blocking(awaitable(Thread.leave), "Leave a group.")
+    raise_alarm = blocking(
+        awaitable(Thread.raise_alarm), "Raise an alarm, which operators see in `forebay router alarms`."
+    )
+    clear_alarm = blocking(awaitable(Thread.clear_alarm), "Clear an alarm that this thread raised.")
+    stop = blocking(
+        awaitable(Thread.stop),
+        "End the thread after the current message, without waiting for that. Its own callbacks may call it.",
+    )
 
     def __init__(self, target: Thread, owner: "SyncProcess") -> None:
-        """Applications use `SyncProcess.thread`."""
+        """Wrap an asyncio Router thread (a named message endpoint) for use from blocking code.
+
+        Applications get this object from `SyncProcess.thread`.
+        """
         super().__init__(target, owner)
         self._ended = EndFuture()
         self._ended.follow(target.ended)
@@ -105,25 +149,28 @@ class SyncThread(SyncHandle[Thread]):
 
     @property
     def ended(self) -> Future[None]:
-        """Completes when the thread has ended, with the handler's exception if it raised one."""
+        """A future that completes when this Router thread (message endpoint) has ended.
+
+        If its handler raised an exception, the future has that exception.
+        """
         return self._ended
 
     def close(self) -> None:
-        """Stop the thread, and wait until its messages have receipts. See `Thread.end`."""
+        """Stop this Router thread, and wait for the acknowledgements of the messages that it sent. See `Thread.end`."""
         if _CALLBACK.process is self._client and _CALLBACK.thread == self._target.name:
             raise ClientError("a thread cannot be closed by its own callback, for which it would wait: call `stop`")
         self._call(Thread.end)
 
 
 class _BackgroundProcess(Process):
-    """Its handlers keep running while Python exits."""
+    """A Router `Process` that runs its handlers in OS threads that keep working while Python exits."""
 
     def handler_pool(self, name: str) -> CallbackThread:
         return CallbackThread(name)
 
 
 class _ProcessOpener(Closing):
-    """Enters a process's block on first use. A process cannot be entered twice, so each attempt creates another."""
+    """Opens a Router `Process` on first use. A `Process` can be opened only once, so each attempt creates a new one."""
 
     def __init__(self, create: Callable[[], Process]) -> None:
         self.process: Process | None = None
@@ -156,7 +203,9 @@ class _ProcessOpener(Closing):
 
 
 class SyncProcess(SyncClient[_ProcessOpener]):
-    """A blocking Router `Process` that any number of OS threads can share. It attaches for its first `thread`.
+    """A blocking version of the Router `Process`, which any number of OS threads can share.
+
+    It connects to the router when `thread` is first called to register a message endpoint.
 
     Example:
 
@@ -189,8 +238,8 @@ class SyncProcess(SyncClient[_ProcessOpener]):
         self._routers = [router] if isinstance(router, str) else list(router)
         if not self._routers:
             raise AddressError(f"router is {router!r}: give at least one address")
-        for each in self._routers:
-            parse_target(each)
+        for address in self._routers:
+            parse_target(address)
         check_name("process", name)
         super().__init__(self._routers[0], tls, timeout=timeout)
         self._name = name
@@ -198,7 +247,7 @@ class SyncProcess(SyncClient[_ProcessOpener]):
 
     @classmethod
     def connect(cls, router: str | Sequence[str], name: str, **options: Any) -> Self:  # type: ignore[override]
-        """Call the constructor. A `Process` is created under this name."""
+        """Create a `SyncProcess`. This is the same as calling the constructor, and matches `Process.connect`."""
         return cls(router, name, **options)
 
     @classmethod
@@ -225,9 +274,9 @@ class SyncProcess(SyncClient[_ProcessOpener]):
         manual_ack: bool = False,
         on_error: OnError = "stop",
     ) -> SyncThread:
-        """Register a thread with the router and start it. See `Process.thread`.
+        """Register a Router thread, which is a named message endpoint, and start it. See `Process.thread`.
 
-        `handler` and `on_event` are plain functions, which run in other OS threads and may block.
+        `handler` and `on_event` must not be async. They run in separate OS threads, and may block.
         """
         refuse_async("handler", handler)
         refuse_async("on_event", on_event)
@@ -256,7 +305,7 @@ class SyncProcess(SyncClient[_ProcessOpener]):
         return self._call(start)
 
     def flush(self) -> None:
-        """Wait until every message sent by this process has a receipt."""
+        """Wait until every message sent by this process has been acknowledged or has failed."""
 
         async def flush(opener: _ProcessOpener) -> None:
             if opener.process:
@@ -265,7 +314,11 @@ class SyncProcess(SyncClient[_ProcessOpener]):
         self._call(flush)
 
     def close(self) -> None:
-        """Let the threads finish their queues, wait for their receipts, and leave. See `Process`."""
+        """Shut down the process, and disconnect from the router.
+
+        Its Router threads first handle their queued messages, and wait for the acknowledgements of those that they
+        sent. See `Process`.
+        """
         self._end(None)
 
     def __exit__(
@@ -301,7 +354,7 @@ class SyncProcess(SyncClient[_ProcessOpener]):
 
 @atexit.register
 def _close_processes() -> None:
-    """Hand over the messages of a program that never closed its processes."""
-    with suppress(ClientError):  # A forked process cannot, and they are not its own.
+    """At program exit, try to deliver the pending messages of Router processes that were never closed."""
+    with suppress(ClientError):  # A forked process cannot close them, and they belong to its parent.
         for process in list(_OPEN_PROCESSES):
             process._end(getattr(sys, "last_value", None))

@@ -19,23 +19,30 @@ from forebay.runtime.ending import HANDOVER_SECONDS, hand_over, log_unfinished, 
 from forebay.util.library_log import LibraryLogger
 
 PAUSE_SECONDS = 0.5
-"""Longer than Python usually takes from the end of the last thread to that of the program's exit hooks."""
+"""Seconds for which background workers pause while the program exits, after its last thread has ended.
+
+Python runs the program's `atexit` hooks during this pause, and usually finishes them before it is over.
+"""
 REPORT_SECONDS = 0.5
-"""Time for sending results and returning jobs, when a program ends without waiting for the store."""
+"""Seconds that a worker gets at program exit to send its last acknowledgements and requeue its messages."""
 STEP_SECONDS = 3 * HANDOVER_SECONDS
-"""Limit on a step of a program's end. Only a handler that blocks the event loop makes one take so long."""
+"""Timeout in seconds for each step of stopping the background workers at program exit.
+
+It is reached only if a message handler blocks the event loop.
+"""
 
 _CURRENT: ContextVar["SyncWorker | None"] = ContextVar("worker", default=None)
-"""The worker whose handler is running."""
+"""A context variable with the `SyncWorker` in whose handler the current code runs, or None."""
 _RUNNING: set["SyncWorker"] = set()
 
 log = LibraryLogger(__name__)
 
 
 class SyncWorker:
-    """A `Worker` that needs neither the main thread nor an event loop. Create it with `SyncStore.worker`.
+    """A blocking version of `Worker`, which calls a handler on each message of a queue.
 
-    `with` runs it in the background, and finishes its running jobs on exit. It installs no signal handlers.
+    Create it with `SyncStore.worker`. It needs neither the main thread nor an event loop, and installs no signal
+    handlers. A `with` block runs it in the background, and waits for the running handlers on exit.
     """
 
     def __init__(self, worker: Worker) -> None:
@@ -45,11 +52,14 @@ class SyncWorker:
         self._end_future = EndFuture()
         self._is_closing = False
         self._deadline = 0.0
-        """When the present wait of an ending program is over."""
+        """The monotonic time at which an exiting program stops waiting for this worker's running handlers."""
 
     @property
     def ended(self) -> Future[None]:
-        """Completes when the worker has ended, with its error if it has failed. A health check tests `done()`."""
+        """A future that completes when the worker has ended, and has the worker's error if it failed.
+
+        A health check can call its `done()` to see whether the worker has stopped.
+        """
         return self._end_future
 
     def __enter__(self) -> Self:
@@ -71,6 +81,7 @@ class SyncWorker:
         _PROGRAM_END.watch_children()
         _RUNNING.add(self)
         self._ended.add_done_callback(lambda _: _RUNNING.discard(self))
+        _PROGRAM_END.watch_threads()
 
     def run(self) -> None:
         """Handle messages until `stop`. After Ctrl-C, it finishes the running jobs before it raises.
@@ -82,7 +93,10 @@ class SyncWorker:
             self._wait()
 
     def stop(self) -> None:
-        """Take no more messages, without waiting. Any thread, handler or signal handler may call it."""
+        """Tell the worker to take no more messages, and return without waiting for the running handlers.
+
+        Any thread, message handler or signal handler may call this.
+        """
         self._worker.stop()
 
     def close(self) -> None:
@@ -107,11 +121,19 @@ class SyncWorker:
         return self._ended.result()
 
     def _time_for_jobs(self) -> float:
-        """Return 0 if an exception has ended the program, or Ctrl-C has interrupted a wait for the jobs."""
+        """Return how many seconds running message handlers get to finish when the program exits.
+
+        It is 0 if an unhandled exception has ended the program, or if Ctrl-C has already interrupted a wait for the
+        handlers.
+        """
         return 0.0 if self._is_closing or hasattr(sys, "last_value") else HANDOVER_SECONDS
 
     async def _pause(self) -> None:
-        """Let the running jobs finish, and start no other unless a hook, a pool task or a child keeps Python alive."""
+        """At program exit, wait for the running handlers, and stop starting new ones.
+
+        The worker resumes if Python is still running after `PAUSE_SECONDS`. An exit hook, a pool task or a child
+        process can delay the exit for that long.
+        """
         if not self._worker._is_suspended:
             self._deadline = monotonic() + self._time_for_jobs()
             await self._worker._outlast_jobs(self._time_left())
@@ -122,7 +144,10 @@ class SyncWorker:
             asyncio.get_running_loop().call_later(PAUSE_SECONDS, self._worker._resume)
 
     async def _finish(self) -> None:
-        """Stop, and return to the queue the jobs that would run into Python's cleanup."""
+        """At program exit, stop the worker and wait briefly for its running handlers.
+
+        The messages of handlers that do not finish in time are requeued.
+        """
         if not self._worker._is_suspended:
             self._deadline = monotonic() + self._time_for_jobs()
             await self._worker._suspend(self._time_left())
@@ -138,7 +163,11 @@ class SyncWorker:
         return max(0.0, self._deadline - monotonic())
 
     async def _run(self) -> BaseException | None:
-        """Return an error instead of raising it, because a handler's `SystemExit` would end the shared loop."""
+        """Run the worker, and return its exception, or None.
+
+        The exception is not raised, because a `SystemExit` from a handler would stop the event loop that all blocking
+        clients share.
+        """
         _CURRENT.set(self)
         try:
             await self._worker.run()

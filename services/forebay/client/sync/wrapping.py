@@ -1,15 +1,17 @@
-"""Turns the methods of an asyncio object into blocking ones that have the same parameters and types."""
+"""Turns the methods of an asyncio object into blocking ones that have the same parameters."""
 
 import asyncio
 import math
 from abc import ABC, abstractmethod
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
 from functools import partial, wraps
-from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar
+from types import GenericAlias
+from typing import Any, Concatenate, Generic, ParamSpec, Self, TypeVar, get_args
 
 from forebay.client.errors import ClientError, ClosedError
 from forebay.client.store.worker import is_async
 from forebay.client.sync.background import LOOP, SyncClient
+from forebay.client.sync.method_help import describe
 from forebay.runtime.arguments import Seconds, as_seconds
 from forebay.util.cancellation import detach
 
@@ -19,10 +21,13 @@ P = ParamSpec("P")
 
 
 class SyncHandle(ABC, Generic[A]):
-    """Base class of what a blocking client opens, such as a publisher. Its calls have that client's timeout."""
+    """Base class of the objects that a blocking client opens, such as publishers and subscriptions.
+
+    Their calls use the timeout of that client.
+    """
 
     def __init__(self, target: A, owner: "SyncClient[Any] | SyncHandle[Any]") -> None:
-        """Take ownership of an open asyncio object. Call it on the loop."""
+        """Wrap and take ownership of the open asyncio object `target`. Call this on the background event loop."""
         self._target = target
         self._client: SyncClient[Any] = owner._client if isinstance(owner, SyncHandle) else owner
 
@@ -34,36 +39,45 @@ class SyncHandle(ABC, Generic[A]):
 
     @abstractmethod
     def close(self) -> None:
-        """Release what the service holds for it."""
+        """Close this handle, and free the resources that the service has allocated for it."""
 
     def _call(self, call: Callable[[A], Awaitable[T]]) -> T:
         return self._client._run(lambda: call(self._target))
 
 
-def blocking(method: Callable[Concatenate[A, P], Awaitable[T]]) -> Callable[Concatenate[Any, P], T]:
-    """Return a method that waits for the result of `method`, up to the client's timeout."""
+def blocking(
+    method: Callable[Concatenate[A, P], Awaitable[T]], doc: str, result: object = ...
+) -> Callable[Concatenate[Any, P], T]:
+    """Return a blocking version of the async `method`, which waits up to the client's timeout.
 
-    @wraps(method)
+    `doc` becomes its docstring, and `result`, if given, its return annotation.
+    """
+
     def call(self: SyncClient[Any] | SyncHandle[A], /, *arguments: P.args, **options: P.kwargs) -> T:
         return self._call(lambda target: method(target, *arguments, **options))
 
-    return call
+    return describe(call, method, doc, result)
 
 
-def self_timed(method: Callable[Concatenate[A, P], Awaitable[T]]) -> Callable[Concatenate[Any, P], T]:
-    """Like `blocking`, for a method whose own `timeout` replaces that of the client."""
+def self_timed(method: Callable[Concatenate[A, P], Awaitable[T]], doc: str) -> Callable[Concatenate[Any, P], T]:
+    """Return a blocking version of an async method that enforces its own `timeout` argument.
 
-    @wraps(method)
+    The blocking client's general timeout is not applied to the call.
+    """
+
     def call(self: SyncHandle[A], /, *arguments: P.args, **options: P.kwargs) -> T:
         return LOOP.run(lambda: method(self._target, *arguments, **options), None)
 
-    return call
+    return describe(call, method, doc)
 
 
 def opening(
     method: Callable[Concatenate[A, P], Awaitable[Any]], handle: Callable[[Any, Any], T]
 ) -> Callable[Concatenate[Any, P], T]:
-    """Like `blocking`, and wrap the result in a `handle`."""
+    """Return a blocking version of an async `method` that opens an object, such as a publisher.
+
+    The function `handle` wraps the opened asyncio object in its blocking counterpart.
+    """
 
     def call(self: SyncClient[Any] | SyncHandle[A], /, *arguments: P.args, **options: P.kwargs) -> T:
         async def open_handle(target: A) -> T:
@@ -71,23 +85,26 @@ def opening(
 
         return self._call(open_handle)
 
-    wraps(method)(call)
-    call.__annotations__ = method.__annotations__ | {"return": handle}
     return call
 
 
-def listing(method: Callable[Concatenate[A, P], AsyncIterator[T]]) -> Callable[Concatenate[Any, P], Iterator[T]]:
-    """Return a client's method that iterates over the finite results of `method`."""
+def listing(
+    method: Callable[Concatenate[A, P], AsyncIterator[T]], doc: str
+) -> Callable[Concatenate[Any, P], Iterator[T]]:
+    """Convert an async generator method to a blocking method that returns an ordinary iterator.
 
-    @wraps(method)
+    The generator must yield a finite number of results.
+    """
+
     def call(self: SyncClient[Any], /, *arguments: P.args, **options: P.kwargs) -> Iterator[T]:
         return self._iterate(lambda target: method(target, *arguments, **options))
 
-    return call
+    item_type = get_args(method.__annotations__["return"])
+    return describe(call, method, doc, GenericAlias(Iterator, item_type))
 
 
 def awaitable(method: Callable[P, T]) -> Callable[P, Awaitable[T]]:
-    """Prepare a plain method that has to run on the loop for `blocking`."""
+    """Wrap a plain method in a coroutine function, so that `blocking` can run it on the event loop."""
 
     @wraps(method)
     async def call(*arguments: P.args, **options: P.kwargs) -> T:
@@ -97,10 +114,18 @@ def awaitable(method: Callable[P, T]) -> Callable[P, Awaitable[T]]:
 
 
 class Receiver(Generic[T]):
-    """Reads a stream one response ahead, so that a call without any time to wait finds what has arrived."""
+    """Lets blocking code receive the items of an async stream.
+
+    It reads one response ahead in the background, so that a `receive` with a timeout of 0 finds the items that have
+    already arrived.
+    """
 
     def __init__(self, items: AsyncIterator[T], fill: Callable[[], Awaitable[None]]) -> None:
-        """Call it on the loop. `fill` waits until `items` has one, and does not take it."""
+        """Prepare to pass the values of the async iterator `items` to blocking code.
+
+        Call this on the event loop. The function `fill` waits until the iterator has a value ready, but does not
+        consume it.
+        """
         self._items = items
         self._fill = fill
         self._filling: asyncio.Future[None] | None = detach(fill())
@@ -130,13 +155,19 @@ class Receiver(Generic[T]):
 
 
 def refuse_async(name: str, function: Callable[..., object] | None) -> None:
-    """Raise `TypeError` for a coroutine function, which would share the event loop of all blocking clients."""
+    """Raise `TypeError` if a callback for a blocking client is async.
+
+    An async callback would have to run on the event loop that all blocking clients share.
+    """
     if function is not None and is_async(function):
         raise TypeError(f"{name} is {function!r}: use a plain function, or the asyncio client for an async one")
 
 
 def without_exit(function: Callable[P, T]) -> Callable[P, T]:
-    """Turn a callback's `sys.exit` into an ordinary failure. It would end the event loop of all blocking clients."""
+    """Wrap a callback so that `SystemExit` or `KeyboardInterrupt` from it becomes a `ClientError`.
+
+    Those exceptions would otherwise stop the event loop that all blocking clients share.
+    """
 
     def call(*arguments: P.args, **options: P.kwargs) -> T:
         try:
