@@ -1,6 +1,7 @@
 """The demo of `make run`: orders from three protocols to a worker, a table and a query, then the steps of the tour.
 
 Usage: python demo.py. It keeps its data in a temporary directory, and needs the spark extra, kombu and paho-mqtt.
+It also runs examples/tour, so copy the whole directory `examples`.
 """
 
 import asyncio

@@ -1,5 +1,6 @@
 """A web shop that queues orders, asks another program for prices, and shows shipments live."""
 
+import asyncio
 import json
 import logging
 import os
@@ -34,9 +35,13 @@ async def lifespan(_app: FastAPI) -> AsyncIterator[dict[str, object]]:
 
         async def ship(job: Delivery) -> None:
             order = json.loads(job.body)
-            await shipments.publish([json.dumps({"shipped": order["item"]}).encode()])
+            try:
+                async with asyncio.timeout(TIMEOUT):
+                    await shipments.publish([json.dumps({"shipped": order["item"]}).encode()])
+            except TimeoutError:  # An outage of the live feed must not delay the orders for long.
+                logging.getLogger("shop").warning("the live feed may have missed a shipment of %r", order["item"])
 
-        async with store.worker("orders", ship, concurrency=4) as worker:
+        async with store.worker("orders", ship, concurrency=4, shutdown_timeout=2 * TIMEOUT) as worker:
             yield {"store": store, "process": process, "thread": thread, "attachment": attachment, "worker": worker}
 
 
@@ -74,7 +79,7 @@ async def watch_shipments(request: Request) -> StreamingResponse:
 @app.get("/healthz")
 async def check_health(request: Request, response: Response) -> dict[str, bool]:
     state = request.state
-    is_alive = not any(each.ended.done() for each in (state.worker, state.thread, state.attachment))
+    is_alive = not any(part.ended.done() for part in (state.worker, state.thread, state.attachment))
     response.status_code = 200 if is_alive else 503
     return {"alive": is_alive, "connected": state.process.attached and state.attachment.attached}
 

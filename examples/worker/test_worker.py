@@ -1,4 +1,4 @@
-"""Tests the handler against a real, temporary Store. Run it with `pytest`."""
+"""Tests the handler against a real, temporary Store. Install pytest, and run `pytest` in this directory."""
 
 import asyncio
 

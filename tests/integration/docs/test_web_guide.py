@@ -1,8 +1,9 @@
-"""The guide's web application runs under Uvicorn, with viewers that disconnect and a restart of its services."""
+"""The guide's web applications run under Uvicorn and Gunicorn, through outages, reloads and viewers that leave."""
 
 import asyncio
 import os
 import shutil
+import signal
 import subprocess
 import sys
 from contextlib import contextmanager, suppress
@@ -10,7 +11,9 @@ from contextlib import contextmanager, suppress
 import aiohttp
 import pytest
 
+from forebay.client.router import RouterClient
 from forebay.testing import TemporaryServices
+from forebay.testing.manifests import resource
 from support.common.environment import CHECKOUT
 from support.common.eventually import eventually
 from support.common.manual import BLOCK, DOCS
@@ -19,6 +22,7 @@ from support.common.ports import free_port
 pytestmark = pytest.mark.slow
 
 EXAMPLE = CHECKOUT / "examples" / "web"
+WSGI_EXAMPLE = CHECKOUT / "examples" / "wsgi"
 KINDS = {"STORE_SECRET": "Store", "ROUTER_SECRET": "Router", "CONDUIT_SECRET": "ConduitNode"}
 
 
@@ -28,15 +32,18 @@ def directory(tmp_path):
 
 
 @contextmanager
-def run_python(services, directory, *arguments):
-    environment = os.environ | {variable: str(services.secret(kind)) for variable, kind in KINDS.items()}
+def run_python(services, directory, *arguments, **variables):
+    secrets = {variable: str(services.secret(kind)) for variable, kind in KINDS.items()}
+    environment = os.environ | secrets | variables
     with (directory / "log").open("ab") as log:
-        process = subprocess.Popen([sys.executable, *arguments], cwd=directory, env=environment, stderr=log)
+        command = [sys.executable, *arguments]
+        process = subprocess.Popen(command, cwd=directory, env=environment, stderr=log, process_group=0)
     with process:
         try:
             yield process
         finally:
-            process.kill()
+            with suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
 
 
 class Browser:
@@ -69,17 +76,29 @@ class Browser:
 
 @pytest.mark.quick
 def test_guide_shows_the_code_of_the_example():
-    code = "".join(file.read_text() for file in EXAMPLE.glob("*.py"))
+    code = "".join(file.read_text() for example in (EXAMPLE, WSGI_EXAMPLE) for file in example.glob("*.py"))
     blocks = [text for language, _, text in BLOCK.findall((DOCS / "guides/web.md").read_text()) if language == "python"]
-    assert len(blocks) == 6
+    assert len(blocks) == 8
     assert [block for block in blocks if block not in code] == []
 
 
-def test_tests_of_the_example_pass(directory, monkeypatch):
-    monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)  # It can name options that only this suite has.
-    result = subprocess.run([sys.executable, "-m", "pytest", "-q"], cwd=directory, capture_output=True, text=True)
-    assert "2 passed" in result.stdout, result.stdout
+@pytest.mark.parametrize("place", ["clone", pytest.param("copy", marks=pytest.mark.long("a further directory"))])
+@pytest.mark.parametrize("name", ["web", "worker", "wsgi"])
+def test_tests_of_an_example_pass_without_the_tools_of_this_project(name, place, tmp_path, monkeypatch):
+    example = CHECKOUT / "examples" / name
+    directory = example if place == "clone" else shutil.copytree(example, tmp_path / name)
+    for variable in "PYTEST_ADDOPTS", "PYTHONPATH":  # They can name options and modules that only this suite has.
+        monkeypatch.delenv(variable, raising=False)
+    command = [sys.executable, "-B", "-m", "pytest", "-q", "--disable-plugin-autoload", "-p", "no:cacheprovider"]
+    result = subprocess.run(command, cwd=directory, capture_output=True, text=True)
+    assert "2 passed" in result.stdout, result.stdout + result.stderr
     assert result.returncode == 0
+
+
+@pytest.mark.quick
+def test_each_example_with_tests_has_its_own_pytest_settings():
+    tested = {file.parent for file in (CHECKOUT / "examples").glob("*/test_*.py")}
+    assert {file.parent for file in (CHECKOUT / "examples").glob("*/pytest.ini")} == tested != set()
 
 
 async def test_shop_outlasts_its_viewers_and_a_restart_of_the_services(directory):
@@ -120,6 +139,62 @@ async def test_shop_outlasts_its_viewers_and_a_restart_of_the_services(directory
             assert prices.returncode == 0
             assert "Application shutdown complete" in log
             assert "Traceback" not in log, log
+
+
+async def test_shop_ships_and_stops_while_its_conduit_node_is_down(directory):
+    port = free_port()
+    uvicorn = "-m", "uvicorn", "app:app", f"--port={port}", "--timeout-graceful-shutdown=5"
+    async with (
+        TemporaryServices(EXAMPLE / "forebay.yaml") as services,
+        TemporaryServices(resource("ConduitNode", "shop", {})) as node,
+        aiohttp.ClientSession(f"http://127.0.0.1:{port}") as session,
+    ):
+        with run_python(services, directory, *uvicorn, CONDUIT_SECRET=str(node.secret("ConduitNode"))) as web:
+            browser, store = Browser(session), services.store()
+            await browser.until("/healthz", (200, {"alive": True, "connected": True}))
+            await asyncio.to_thread(node.stop)
+            await browser.order("anchor", [])
+            await eventually(lambda: not any(queue.messages for queue in store.queues()))
+            await browser.order("rope", [])
+            web.terminate()
+            await eventually(lambda: web.poll() is not None)
+        log = (directory / "log").read_text()
+        assert "may have missed a shipment of 'anchor'" in log
+        assert "Application shutdown complete" in log
+
+
+@pytest.mark.parametrize("app", ["flask_app:app", "django_app:app"])
+async def test_recipe_serves_from_forked_workers_across_a_reload(app, tmp_path):
+    port, directory = free_port(), shutil.copytree(WSGI_EXAMPLE, tmp_path / "wsgi")
+    gunicorn = "-m", "gunicorn", "--preload", "--workers=2", "--threads=4", f"--bind=127.0.0.1:{port}", app
+    async with (
+        TemporaryServices(WSGI_EXAMPLE / "forebay.yaml") as services,
+        aiohttp.ClientSession(f"http://127.0.0.1:{port}", headers={"Connection": "close"}) as session,
+    ):
+        variables = {name.replace("SECRET", "ADDRESS"): services.address_of(kind) for name, kind in KINDS.items()}
+        variables["HOME"] = str(tmp_path)  # for Gunicorn's control socket
+        with (
+            run_python(services, directory, "prices.py", **variables),
+            run_python(services, directory, *gunicorn, **variables) as web,
+        ):
+            browser, conduit = Browser(session), services.conduit()
+            await eventually(lambda: has_thread(services, "prices"))
+            await browser.until("/orders/anchor", (200, {"queued": "anchor"}), "POST")
+            for _ in range(2):
+                prices = await asyncio.gather(*(browser.call("/prices/oar") for _ in range(20)))
+                assert prices == [(200, {"cents": 300})] * 20
+                assert 1 <= conduit.node().publishers <= 2 * 4
+                web.send_signal(signal.SIGHUP)  # It replaces the workers.
+                await eventually(lambda: conduit.node().publishers == 0)
+            web.terminate()
+            assert await asyncio.to_thread(web.wait) == 0
+        assert services.store().queue("orders").status.ready == 1
+    assert "Traceback" not in (directory / "log").read_text()
+
+
+async def has_thread(services, name):
+    async with RouterClient.connect(services.address_of("Router")) as router:
+        return [thread async for thread in router.threads(name)]
 
 
 async def test_health_check_fails_if_the_worker_has_no_queue(directory):
