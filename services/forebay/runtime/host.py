@@ -21,7 +21,7 @@ from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.config.revisions import ResourceResult
 from forebay.runtime.config.servicer import ConfigServicer
 from forebay.runtime.errors import DrainTimeoutError
-from forebay.runtime.grpc.accepts import count_arrived
+from forebay.runtime.grpc.accepts import AcceptingServer
 from forebay.runtime.grpc.connections import (
     connection_limit,
     raise_open_file_limit,
@@ -60,9 +60,12 @@ class DrainSettings:
     """Timeouts of a graceful shutdown, in seconds."""
 
     endpoints: float = 0.0
-    """Delay between reporting NOT_SERVING and refusing calls, for load balancers to react; 3 to 5 in a cluster."""
+    """Seconds between reporting NOT_SERVING and starting to refuse calls at shutdown.
+
+    The delay gives load balancers time to stop sending traffic. In a cluster, 3 to 5 seconds are suitable.
+    """
     calls: float = 10.0
-    """Time for calls in progress to finish before they are cancelled."""
+    """Seconds that gRPC calls in progress get to finish at shutdown before they are cancelled."""
     total: float = 25.0
     """Limit for the whole shutdown. A pod's terminationGracePeriodSeconds must be longer."""
 
@@ -76,7 +79,10 @@ class HostSettings:
     """Address of the plain HTTP port for metrics and probes."""
     drain: DrainSettings = field(default_factory=DrainSettings)
     operator: str = ""
-    """Glob of the certificate names that may apply configuration. If empty, no TLS client may."""
+    """A glob pattern for the name in the operator's client certificate.
+
+    Matching clients may change the service's configuration. If it is empty, no TLS client may.
+    """
     traces: str = ""
     """OTLP endpoint, e.g. `http://collector:4317`. Empty disables tracing."""
 
@@ -95,9 +101,9 @@ class Host:
         if isinstance(service, ResourceService):
             service.on_data_changed = self.configuration.reapply
         self.grpc_port = 0
-        """Set by `start`."""
+        """The bound gRPC port, which `start` sets."""
         self.http_port = 0
-        """Set by `start`."""
+        """The bound HTTP port, which `start` sets."""
         tls = self.settings.grpc.tls
         self.state = ServiceState(service, CertificateDirectory(tls) if tls else None)
         self._document = document
@@ -107,7 +113,10 @@ class Host:
         self._monitoring = MonitoringServer(self.state, self._registry, service.pages())
         self._health = Health()
         self.owns_process = False
-        """Whether the service is alone in its process, whose size then counts against its memory limit."""
+        """Whether this is the only service in its process.
+
+        If so, the memory of the whole process counts against the service's memory limit.
+        """
         raise_open_file_limit()
         limit = self.settings.grpc.concurrent_calls
         self._calls = OpenCalls(limit, service.stream_limit, connection_limit(), service.watched)
@@ -118,7 +127,9 @@ class Host:
         route = service.route if isinstance(service, ResourceService) else None
         self._interceptor = Interceptor(guard, route)
         self._server = make_server(self.settings.grpc, [self._interceptor], fixed_window=service.fixed_window)
-        guard.overload = Overload(self.settings.grpc.pending_calls, partial(count_arrived, self._server))
+        server: object = self._server
+        if isinstance(server, AcceptingServer):
+            guard.overload = Overload(self.settings.grpc.pending_calls, server)
 
     async def _apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
         # The rules apply from the start of a change, which may take long or fail.
@@ -171,7 +182,10 @@ class Host:
         return chain(own, self._refusals.collect(), self.service.collect())
 
     async def _listen(self) -> list[str]:
-        """Start the gRPC server, which answers only health checks until ready. Returns the full service names."""
+        """Start the gRPC server, and return the full names of the gRPC services that it offers.
+
+        Until the service is ready, the server answers only health checks.
+        """
         names = [*self.service.register(self._server), CONFIG_SERVICE]
         self._interceptor.wrong_service = WrongService(names).handler_for
         add_ConfigServiceServicer_to_server(ConfigServicer(self.configuration, self.state), self._server)
@@ -226,7 +240,10 @@ class Host:
             log.info("drained")
 
     async def _quiesce(self, drain: DrainSettings) -> float:
-        """Tell the service to finish its calls, and return the seconds that remain for them."""
+        """Begin the shutdown: give load balancers time to stop sending traffic, then tell the service to end its calls.
+
+        Returns the seconds that running calls still have to finish.
+        """
         await asyncio.sleep(drain.endpoints)
         loop = asyncio.get_running_loop()
         deadline = loop.time() + drain.calls
@@ -235,7 +252,11 @@ class Host:
         return max(0.0, deadline - loop.time())
 
     async def _stop_server(self, grace: float) -> None:
-        """Stop gRPC, which does not tell whether it has cut off a client at the end of `grace`."""
+        """Stop the gRPC server, giving running calls `grace` seconds to finish.
+
+        gRPC does not report whether it had to cut off a client. A warning is therefore logged if the server has not
+        stopped by the end of that time.
+        """
         warning = asyncio.get_running_loop().call_later(grace, _warn_of_open_connections)
         try:
             await self._server.stop(grace)

@@ -64,6 +64,15 @@ async def test_waiting_calls_are_accepted_together():
     assert iterations < 2 * len(calls)  # grpc.aio alone takes at least three for each.
 
 
+@pytest.mark.quick
+@pytest.mark.parametrize(("concurrent_calls", "is_saturated"), [(5, False), (50, False), (500, True)])
+async def test_server_is_saturated_only_if_calls_use_up_its_accepts(concurrent_calls, is_saturated):
+    async with serving(echo) as (server, channel):
+        for _ in range(500 // concurrent_calls):
+            await results(start_calls(channel, "Busy", concurrent_calls))
+        assert [server.take_saturation(500), server.take_saturation(0)] == [is_saturated, False]
+
+
 async def test_flood_of_one_method_cancels_no_call_of_another():
     async with serving(echo) as (_, channel):
         flood = start_calls(channel, "Busy", 1100)

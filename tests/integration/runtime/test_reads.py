@@ -1,13 +1,17 @@
-"""A request that arrives after its reader was cancelled is still taken from gRPC, which frees it only then."""
+"""A message that arrives after its reader was cancelled is still taken from gRPC, which frees it only then."""
 
 import asyncio
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 import pytest
 
+from forebay.runtime import ClientChannel
 from forebay.runtime.grpc.handlers import Requests
 from forebay.runtime.network.proxy import GRPC_DIRECT
 from support.common.eventually import eventually
+from support.common.fake_clock import settle
 
 pytestmark = pytest.mark.quick
 
@@ -45,3 +49,59 @@ async def test_cancelled_read_takes_its_request_out_of_grpc(is_malformed, caplog
         may_end.set()
         await server.stop(None)
     assert "Exception in callback" not in caplog.text
+
+
+class UnaryStreamInterceptor(grpc.aio.UnaryStreamClientInterceptor):
+    async def intercept_unary_stream(self, continuation, details, request):
+        return relay(await continuation(details, request))
+
+
+class StreamStreamInterceptor(grpc.aio.StreamStreamClientInterceptor):
+    async def intercept_stream_stream(self, continuation, details, requests):
+        return relay(await continuation(details, requests))
+
+
+async def relay(call):
+    """Pass on the responses of a call, as OpenTelemetry's interceptors do."""
+    async for response in call:
+        yield response
+
+
+@pytest.mark.parametrize(
+    "interceptors", [[], [UnaryStreamInterceptor(), StreamStreamInterceptor()]], ids=["plain", "intercepted"]
+)
+@pytest.mark.parametrize("shape", ["unary_stream", "stream_stream"])
+@pytest.mark.parametrize("read", [lambda call: call.read(), lambda call: anext(aiter(call))], ids=["read", "iteration"])
+async def test_cancelled_client_takes_its_response_out_of_grpc_and_ends_the_call(shape, read, interceptors):
+    may_respond = threading.Event()
+    has_responded = threading.Event()
+
+    def serve(_, context):
+        context.send_initial_metadata(())
+        may_respond.wait(60)
+        yield b"late"
+        has_responded.set()
+
+    with ThreadPoolExecutor(1) as threads:
+        handlers = {"Read": getattr(grpc, f"{shape}_rpc_method_handler")(serve)}
+        server = grpc.server(threads, [grpc.method_handlers_generic_handler("Test", handlers)])
+        channel = ClientChannel(f"127.0.0.1:{server.add_insecure_port('127.0.0.1:0')}", interceptors=interceptors)
+        server.start()
+        try:
+            taken = []
+            method = getattr(channel.get(), shape)("/Test/Read", response_deserializer=taken.append)
+            call = method(b"") if shape == "unary_stream" else method()
+            await call.initial_metadata()
+            reading = asyncio.ensure_future(read(call))
+            await settle()
+            # The event loop is blocked until the response has arrived, and the server has closed the connection.
+            may_respond.set()
+            assert has_responded.wait(60)
+            assert server.stop(60).wait(60)
+            reading.cancel()
+            await eventually(lambda: taken == [b"late"], within=10)
+            assert (reading.cancelled(), call.cancelled()) == (True, True)
+        finally:
+            may_respond.set()
+            server.stop(None).wait()
+            await channel.close()

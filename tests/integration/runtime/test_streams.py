@@ -131,7 +131,17 @@ async def test_calls_that_wait_for_a_busy_service_are_limited_by_its_memory(serv
     assert len(codes) <= 100
 
 
-async def test_flood_over_several_connections_is_refused_and_reported(service):
+@pytest.mark.parametrize("is_registered", [True, False], ids=["registered method", "generic handler"])
+async def test_flood_over_several_connections_is_refused_and_reported(service, is_registered):
+    if is_registered:
+        register = service.register
+
+        def register_methods(server):
+            handlers = {"Unary": grpc.unary_unary_rpc_method_handler(service.unary)}
+            server.add_registered_method_handlers(NAME, handlers)
+            return register(server)
+
+        service.register = register_methods
     settings = GrpcSettings(memory_limit=65 << 20, limits_each_connection=True)
     ended = threading.Semaphore(0)
     async with hosted(service, HostSettings(grpc=settings)) as running, connected(running) as client:

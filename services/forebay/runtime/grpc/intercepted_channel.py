@@ -1,12 +1,12 @@
-"""Makes the bidirectional streams of a channel with interceptors behave like those of a plain channel.
+"""Makes bidirectional gRPC streams behave the same whether or not their channel has interceptors.
 
-Instrumentation such as OpenTelemetry's adds interceptors to every channel of a program. gRPC then passes the requests
-through a queue to a task of its own, with these effects:
+Instrumentation such as OpenTelemetry adds interceptors to every channel of a program. On such a channel, gRPC puts each
+request in a queue, from which a background task sends it. This module avoids the resulting problems:
 
-- The task is left behind when the service ends the stream, and asyncio logs errors about it
+- The background task is left running when the service ends the stream, and asyncio logs errors about it
   (https://github.com/grpc/grpc/issues/29518).
-- `write` returns before the request is sent, so closing the stream can discard it.
-- `write` and a repeated `read` do not raise the error with which the stream has ended.
+- `write` returns before the request is sent, so closing the stream can discard the request.
+- After the stream has ended with an error, `write` and further calls of `read` do not raise that error.
 """
 
 import asyncio
@@ -18,12 +18,18 @@ from typing import Any, cast
 import grpc
 from grpc.aio import EOF, AioRpcError
 
+from forebay.runtime.grpc.reads import SafelyReadChannel
+
 
 def with_plain_streams(channel: grpc.aio.Channel) -> grpc.aio.Channel:
-    """Return the channel, or a stand-in if its streams are intercepted. Only a private name tells."""
-    if getattr(channel, "_stream_stream_interceptors", None):
-        return cast("grpc.aio.Channel", _InterceptedChannel(channel))
-    return channel
+    """Wrap a gRPC channel so that its streams behave as if the channel had no interceptors.
+
+    grpcio has no public way to tell whether a channel has interceptors, so this reads a private attribute.
+    """
+    is_intercepted = bool(getattr(channel, "_stream_stream_interceptors", None))
+    if is_intercepted:
+        channel = cast("grpc.aio.Channel", _InterceptedChannel(channel))
+    return cast("grpc.aio.Channel", SafelyReadChannel(channel, is_intercepted=is_intercepted))
 
 
 class _InterceptedChannel:
@@ -47,7 +53,10 @@ def _open_stream(method: Callable[..., Any], request_iterator: object = None, **
 
 
 class _Requests:
-    """The iterator from which gRPC takes the requests. It asks for the next once it has sent the last."""
+    """An async iterator that feeds a client's requests to a gRPC stream.
+
+    gRPC asks for the next request only after it has sent the previous one, which shows when a request has been sent.
+    """
 
     def __init__(self) -> None:
         self._queue: asyncio.Queue[object] = asyncio.Queue()
@@ -69,7 +78,10 @@ class _Requests:
         return request
 
     async def send(self, request: object) -> bool:
-        """Return True once the request is sent, or False if the call has ended first."""
+        """Queue a request, and wait until gRPC has sent it.
+
+        Returns False if the call ends first, and otherwise True.
+        """
         self._queue.put_nowait(request)
         self._added += 1
         number = self._added
@@ -89,7 +101,10 @@ class _Requests:
 
 
 class _Stream:
-    """Stands in for a `grpc.aio.StreamStreamCall`."""
+    """Wraps a bidirectional gRPC call that passes through client interceptors.
+
+    The wrapper makes `read` and `write` behave as they do on a call without interceptors.
+    """
 
     def __init__(self, call: Any, requests: _Requests) -> None:
         self._call = call
@@ -97,9 +112,6 @@ class _Stream:
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._call, name)
-
-    def __aiter__(self) -> Any:
-        return aiter(self._call)
 
     async def read(self) -> object:
         response = await self._call.read()

@@ -17,7 +17,6 @@ from forebay.runtime.grpc.handlers import LOCAL, Behavior, Context, Handler, Str
 from forebay.runtime.grpc.heartbeats import HEARTBEATS
 from forebay.runtime.grpc.interceptor import REQUEST_ID, current_call, forwarded_caller
 from forebay.runtime.grpc.login_metadata import AUTHORIZATION, QUALIFIED_RESPONSES, VIRTUAL_HOST
-from forebay.runtime.grpc.reads import read_message
 from forebay.runtime.grpc.status import DETAILS_KEY
 from forebay.store.replication.mirror.delivery_relay import DeliveryRelay
 from forebay.store.replication.mirror.publish_relay import Box, PublishRelay
@@ -30,11 +29,14 @@ CONSUME = f"/{SERVICES[0]}/Consume"
 WAIT_SECONDS = 10.0
 """Time that a call waits for a primary to be elected."""
 LOCAL_WAIT_SECONDS = 2.0
-"""Time that a local-only call waits for this pod to finish its promotion."""
+"""Seconds that a call which must not be forwarded waits for this pod to finish becoming the primary."""
 UNARY_GRACE_SECONDS = 10.0
-"""Grace period for forwarded unary calls when their connection is closed."""
+"""Seconds that forwarded unary calls get to finish before the connection to the primary is closed."""
 STREAM_BYTES = 58 << 10
-"""What a forwarded stream, which is two calls, costs in the budget."""
+"""Bytes of memory that are budgeted for each client stream that a mirror forwards to the primary.
+
+This covers two gRPC calls: the one from the client and the one to the primary.
+"""
 PASSED_METADATA = (
     REQUEST_ID,
     "traceparent",
@@ -47,7 +49,7 @@ PASSED_METADATA = (
 
 
 class _Upstream:
-    """The connection to one primary, and the calls on it."""
+    """A mirror's gRPC connection to the primary, with the client calls that it is forwarding there."""
 
     def __init__(self, channel: ClientChannel) -> None:
         self.channel = channel
@@ -55,7 +57,11 @@ class _Upstream:
         self.unary: set[grpc.aio.Call] = set()
 
     async def close(self) -> None:
-        """End the streams now. Other calls may finish: the messages of a Get are lost if its response is."""
+        """Close the connection to the primary.
+
+        Streaming calls are cancelled at once. Unary calls get a short time to finish, because the messages that a `Get`
+        call has taken from a queue would be lost with its response.
+        """
         for call in list(self.streams):
             call.cancel()
         with suppress(TimeoutError):
@@ -66,11 +72,17 @@ class _Upstream:
 
 
 class Forwarder:
-    """Chooses where each client call is served. Messages are passed on without being parsed."""
+    """Decides whether a client's gRPC call is served by this pod or forwarded to the primary.
+
+    Forwarded messages are passed on without being parsed.
+    """
 
     def __init__(self, name: str, connect: Callable[[str], ClientChannel], referrals: Referrals) -> None:
         self.primary = ""
-        """The pod that calls go to; this pod's own name while it is being promoted."""
+        """The name of the pod that client calls are forwarded to.
+
+        It is this pod's own name while this pod is becoming the primary.
+        """
         self.publishers = PublishRelay()
         self.referrals = referrals
         self._deliveries = DeliveryRelay()
@@ -82,10 +94,17 @@ class Forwarder:
         self._local = False
         self._decided = asyncio.Event()
         self._describing = lru_cache(maxsize=2)(self._with_description)
-        """Lets the streams of each method share a handler, which saves memory."""
+        """A function that wraps a gRPC handler so that its response headers describe the primary.
+
+        Its results are cached. All streams of one method thus share a wrapper, which saves memory.
+        """
 
     def set_primary(self, name: str) -> None:
-        """Forward to another pod from now on. Without a name calls wait, and those in progress continue."""
+        """Forward client calls to the pod `name` from now on.
+
+        An empty name means that there is no primary. New calls then wait for one, and the calls that are already being
+        forwarded continue.
+        """
         if self._local or name == self.primary:
             return
         self.primary = name
@@ -206,7 +225,7 @@ class Forwarder:
         try:
             relay = self.publishers.relay(request, call, shed) if method == PUBLISH else nullcontext()
             with relay, raise_if_interrupted(lambda: interruption()):
-                while (response := await read_message(call)) is not EOF:
+                while (response := await call.read()) is not EOF:
                     with self._sending(method, call, response):
                         yield _unbox(response)
         except AioRpcError as error:
@@ -231,7 +250,11 @@ class Forwarder:
 
 
 def _box(message: bytes) -> Box:
-    """Wrap a message. gRPC's iterators keep their last item, so every idle stream would otherwise hold one."""
+    """Wrap a message in a one-element list, so that its consumer can pop it and free its memory.
+
+    gRPC's iterators keep a reference to their last item. Without the list, every idle stream would hold a message in
+    memory.
+    """
     return [message]
 
 
@@ -240,7 +263,7 @@ def _unbox(box: Box) -> bytes:
 
 
 async def _abort(context: Context, error: AioRpcError) -> NoReturn:
-    """End a call with the primary's status."""
+    """End a forwarded client call with the error status that the call to the primary returned."""
     details = [(key, value) for key, value in error.trailing_metadata() or () if key == DETAILS_KEY]
     if not details and error.code() in (grpc.StatusCode.INTERNAL, grpc.StatusCode.CANCELLED):
         raise _primary_changed() from error  # gRPC's own report of a broken connection
