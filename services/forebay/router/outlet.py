@@ -13,75 +13,90 @@ if TYPE_CHECKING:
 
 
 class OverflowStore(Protocol):
-    """Storage for the parcels that exceed an outlet's memory limit."""
+    """Storage for the messages that exceed the memory limit of an output queue."""
 
     outlet: "Outlet"
-    """The outlet that the parcels return to."""
+    """The output queue that the stored messages return to."""
 
     @property
     def is_congested(self) -> bool:
-        """Whether parcels arrive faster than a working storage takes them."""
+        """Whether the storage works, but messages arrive faster than it can write them."""
         ...
 
     def put(self, parcel: pb.Parcel) -> bool:
-        """Queue a parcel. Return False if it is refused."""
+        """Queue a batch of messages. Return False if it is refused."""
         ...
 
     def wake(self) -> None:
-        """Signal that the outlet has capacity again."""
+        """Tell the overflow storage that its output queue has room again, so that it can move messages back."""
         ...
 
     def close(self) -> None:
-        """Discard everything, because the outlet is closed."""
+        """Discard all stored messages, because the output queue that they were waiting for is closed."""
         ...
 
 
 Waiter = tuple[str, str]
-"""A paused sender, and the recipient on whose behalf it got xoff."""
+"""A pair of addresses: a paused sender, and the recipient that it is waiting to send to."""
 
 MAX_RECEIPTS = 10_000
-"""Receipts per gRPC message."""
+"""Maximum number of delivery receipts (acknowledgements and failure reports) in one gRPC message."""
 MAX_UNREAD_RECEIPTS = 5 * MAX_RECEIPTS
-"""Queued receipts at which the router stops reading from a process that sends but does not read."""
+"""Number of delivery receipts queued for a client process at which the router stops reading from it.
+
+This limits the memory used for a client that keeps sending but does not read the responses.
+"""
 
 
 class Outlet:
-    """Queues parcels, signals, receipts and crash notices for one process or link.
+    """The router's queue of outgoing traffic to one client process or linked router.
 
-    It accepts everything; the switch checks `full` and `at_limit`.
+    It holds messages, flow control signals, delivery receipts and crash notices. It never refuses anything itself, so
+    the caller must check `full` and `at_limit` before adding messages.
     """
 
     def __init__(self, name: str, limits: OutletLimits) -> None:
-        """`name` is that of the process or the router at the other end."""
+        """Create an empty output queue to the process or router called `name`."""
         self.name = name
         self.nbytes = 0
         """Size of the queued messages."""
         self.wake: Callable[[], None] = lambda: None
         """Called when there is something to send."""
         self.release: Callable[[Outlet, Iterable[Waiter]], None] = lambda *_: None
-        """Called with the outlet and its waiters when it falls below the low watermark."""
+        """Called with the queue and its paused senders when it falls below the low watermark."""
         self.monotonic: Callable[[], float] = time.monotonic
-        """The clock of `Parcel.queued_ms`."""
+        """A function that returns the monotonic time. It is used to measure how long a message has been queued."""
         self.limits = limits
-        """Changed by `set_limits`."""
+        """The size limits of the queue. Change them with `set_limits`."""
         self.overflow: OverflowStore | None = None
-        """Created the first time that the outlet reaches its limit."""
+        """Storage in Redis for excess messages, created the first time that the queue reaches its limit."""
         self.spilling = False
-        """Whether the overflow holds parcels, so that new ones must queue behind them."""
+        """Whether the overflow storage holds messages, so that new ones must queue behind them."""
+        self.wants_obituaries = True
+        """Whether this queue receives the notices that a client process has crashed.
+
+        It is False for an idle `Subscribe` stream, which does not need them.
+        """
         self.crashes_since = -math.inf
-        """Monotonic time of the earliest crash for which it gets a late notice."""
+        """The monotonic time before which process crashes are of no interest to this queue's receiver.
+
+        A crash notice that is resent after a link outage is queued here only if the crash was not earlier than this.
+        """
         self._parcels: deque[pb.Parcel] = deque()
         self._signals: dict[tuple[str, str, pb.SignalKind, str, int], pb.Signal] = {}
-        """In order. One copy of each signal suffices, because waiting senders repeat theirs."""
+        """The queued flow control signals, in order, keyed so that a repeated signal replaces the queued one.
+
+        Paused senders repeat their signals, and forwarding one of each is enough.
+        """
         self._receipts: list[pb.Receipt] = []
         self._obituaries: list[pb.Obituary] = []
         self._waiters: dict[Waiter, None] = {}
         self._high = False
-        """Whether the outlet has been full since it was last below the low watermark."""
+        """Whether the queue has reached its high watermark, and has not fallen below its low watermark since."""
 
     @property
     def full(self) -> bool:
-        """Whether senders must pause."""
+        """Whether the queue has reached its high watermark, so that its senders must pause."""
         return self.nbytes >= self.limits.high
 
     @property
@@ -91,12 +106,15 @@ class Outlet:
 
     @property
     def backlogged(self) -> bool:
-        """Whether so many receipts are queued that the router must stop reading from the process."""
+        """Whether the router must stop reading from the client process.
+
+        It must when the process has left too many delivery receipts unread.
+        """
         return len(self._receipts) >= MAX_UNREAD_RECEIPTS
 
     @property
     def has_control(self) -> bool:
-        """Whether anything other than parcels is queued."""
+        """Whether the queue has control traffic: flow control signals, delivery receipts or crash notices."""
         return bool(self._receipts or self._signals or self._obituaries)
 
     @property
@@ -105,14 +123,14 @@ class Outlet:
         return not (self._has_parcels() or self._receipts or self._signals or self._obituaries)
 
     def set_limits(self, limits: OutletLimits) -> None:
-        """Apply other limits to what is already queued."""
+        """Change the size limits, and apply them to what is already queued."""
         self.limits = limits
         self._high = self._high or self.full
         if self.nbytes < limits.low:
             self._on_low()
 
     def parcel(self, parcel: pb.Parcel) -> None:
-        """Queue a parcel."""
+        """Queue a batch of messages."""
         self._parcels.append(parcel)
         self._added(len(parcel.messages))
 
@@ -122,14 +140,17 @@ class Outlet:
         self.wake()
 
     def signal(self, signal: pb.Signal) -> None:
-        """Queue a signal."""
+        """Queue a flow control signal, such as pause or resume.
+
+        It replaces an equivalent signal that is still queued.
+        """
         key = (signal.sender, signal.recipient, signal.kind, signal.probe.origin, signal.probe.wait)
         self._signals.pop(key, None)
         self._signals[key] = signal
         self.wake()
 
     def receipt(self, receipt: pb.Receipt) -> None:
-        """Queue a receipt."""
+        """Queue a delivery receipt, which tells a sender whether its messages have arrived or failed."""
         self._receipts.append(receipt)
         self.wake()
 
@@ -139,7 +160,7 @@ class Outlet:
         self.wake()
 
     def wait(self, sender: str, recipient: str) -> None:
-        """Register a sender to be released when the outlet falls below the low watermark."""
+        """Register a paused sender, to be resumed when the queue falls below the low watermark."""
         self._waiters[sender, recipient] = None
 
     def take(self) -> pb.Freight | None:
@@ -148,9 +169,10 @@ class Outlet:
         return freight if self.fill(freight) else None
 
     def fill(self, freight: pb.Freight) -> bool:
-        """Move the contents of the next gRPC message into `freight`, and return whether there were any.
+        """Move the next portion of queued data into `freight`, and return whether there was any.
 
-        Empty fields are skipped: most messages are small, and accessing a protobuf field costs as much as filling it.
+        `freight` is the payload of one gRPC message. Its fields are accessed only when there is data for them. Most
+        messages are small, and for those, merely accessing a protobuf field costs as much as filling it.
         """
         parcels = self._has_parcels()
         if parcels:
@@ -176,7 +198,7 @@ class Outlet:
         return True
 
     def _on_low(self) -> None:
-        """Refill from the overflow or, if there is none, release the waiting senders."""
+        """Refill the queue from its overflow storage or, if that is empty, resume the paused senders."""
         if self.spilling and self.overflow:
             self.overflow.wake()
         elif self._high:
@@ -185,7 +207,7 @@ class Outlet:
             self.release(self, waiters)
 
     def end_spilling(self) -> None:
-        """Record that the overflow is empty."""
+        """Record that no spilled messages remain in Redis, so that new messages are queued in memory again."""
         self.spilling = False
         if self.nbytes < self.limits.low:
             self._on_low()
@@ -205,7 +227,7 @@ class Outlet:
         return found
 
     def adopt(self, other: "Outlet") -> None:
-        """Take over the contents of the outlet that this one replaces."""
+        """Take over the contents and overflow storage of the output queue `other`, which this one replaces."""
         self._parcels.extend(other._parcels)
         self._signals |= other._signals
         self._receipts += other._receipts
@@ -220,7 +242,7 @@ class Outlet:
         self.wake()
 
     def close(self) -> list[Waiter]:
-        """Discard the queued parcels, and return the waiting senders."""
+        """Close the queue and discard its messages. Return the senders that were paused because it was full."""
         self._parcels.clear()
         self.nbytes = 0
         if self.overflow:

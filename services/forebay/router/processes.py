@@ -2,6 +2,7 @@
 
 from collections import OrderedDict
 from collections.abc import Iterator, Sequence
+from typing import TYPE_CHECKING
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.address import check_name
@@ -11,6 +12,9 @@ from forebay.router.attachment import NO_HEARTBEAT, Attachment
 from forebay.router.registry import ThreadRecord
 from forebay.router.switch import Switch
 from forebay.runtime.errors import FieldViolation, InvalidArgumentError, ResourceExhaustedError
+
+if TYPE_CHECKING:
+    from forebay.router.outlet import Outlet
 
 RETRY_SECONDS = 1.0
 CHECKS_PER_HEARTBEAT = 4
@@ -23,17 +27,21 @@ class ProcessTable:
 
     def __init__(self, switch: Switch) -> None:
         self._switch = switch
-        self._attached: set[Attachment] = set()
+        self._attached: dict[Outlet, Attachment] = {}
         self._latest: dict[int, Attachment] = {}
-        """The last attachment of each process, by its incarnation."""
+        """The most recent connection of each client process, by the unique ID (incarnation) of the process."""
         self._alive_at: OrderedDict[str, float] = OrderedDict()
-        """By `process@domain`: the wall time before which a crash at another router is outdated."""
+        """For each client process that connected here, the wall-clock time up to which it counts as alive.
+
+        The key is `process@domain`. If another router reports that the process crashed before this time, the alarm is
+        outdated, because the process has reconnected here.
+        """
         self._ticked = switch.clock.monotonic()
         self._shortest = switch.settings.heartbeat
         """The shortest heartbeat interval of any process."""
 
     def __iter__(self) -> Iterator[Attachment]:
-        return iter(self._attached)
+        return iter(self._attached.values())
 
     def __len__(self) -> int:
         return len(self._attached)
@@ -58,18 +66,22 @@ class ProcessTable:
         if former:
             attachment.outlet.adopt(former.outlet)
             self._supersede(former)
-        self._attached.add(attachment)
+        self._attached[attachment.outlet] = attachment
         self._latest[hello.incarnation] = attachment
         self._end_crash_alarms(hello)
         return attachment
 
     def _supersede(self, attachment: Attachment) -> None:
-        """Close an attachment whose process has attached again. That is no crash."""
+        """Close the old connection of a client process that has reconnected, which is not a crash."""
         self._switch.unknown_recipients.expect(attachment.threads)
         attachment.close()
 
     def _end_crash_alarms(self, hello: pb.Hello) -> None:
-        """Clear the crash alarms of a process that has attached, including those that arrive later."""
+        """Clear the alarms that report a client process as crashed, because it has now connected.
+
+        The time is also recorded, so that outdated crash alarms that arrive later from other routers can be cleared
+        too.
+        """
         switch, origin = self._switch, self._origin(hello.process)
         for alarm in CRASH_ALARMS:
             switch.alarms.clear_if_raised(alarm, origin)
@@ -84,9 +96,12 @@ class ProcessTable:
         return f"{process}@{self._switch.settings.domain}"
 
     def has_returned(self, alarm: pb.Alarm, clock_lead_ms: int) -> bool:
-        """Return whether a peer's alarm is about the crash of a process that has attached here since.
+        """Return whether a crash alarm from another router is outdated.
 
-        `clock_lead_ms` is how far the clock of the router that raised it is ahead.
+        It is if the client process has reconnected to this router since the reported crash. The other router may have
+        noticed that crash only after the reconnect.
+
+        `clock_lead_ms` is how far the clock of the router that raised the alarm is ahead of this one's.
         """
         raised_ms = alarm.time.ToMilliseconds() - clock_lead_ms
         alive_at = self._alive_at.get(alarm.origin, 0.0)
@@ -99,18 +114,19 @@ class ProcessTable:
 
     def detach(self, attachment: Attachment) -> None:
         """Remove an attachment whose stream has ended."""
-        self._attached.discard(attachment)
+        self._attached.pop(attachment.outlet, None)
         if self._latest.get(attachment.incarnation) is attachment:
             del self._latest[attachment.incarnation]
             if (origin := self._origin(attachment.process)) in self._alive_at:
                 self._alive_at[origin] = min(self._alive_at[origin], self._switch.clock.wall())
 
     def evict(self, entry: ThreadRecord, problem: str | None) -> None:
-        """Remove a local thread in favor of one at another router.
+        """Remove a local named thread whose name now belongs to a thread at another router.
 
-        Without a `problem`, its process has moved there. Should the process still be here, it attaches again.
+        `problem` describes the conflict. If it is None, the thread's process has moved to that router, and its
+        connection here is closed. If the process is in fact still here, it reconnects.
         """
-        for attachment in [each for each in self._attached if each.outlet is entry.outlet]:
+        if attachment := self._attached.get(entry.outlet):
             if problem:
                 attachment.evict(entry.name, problem)
             else:
@@ -125,8 +141,8 @@ class ProcessTable:
         # A stalled event loop could not read either, so that time does not count as silence.
         late = max(0.0, now - self._ticked - interval)
         self._ticked = now
-        monitored = [each for each in self._attached if each.monitored]
-        self._shortest = min((each.interval for each in monitored), default=terms.interval)
+        monitored = [attachment for attachment in self if attachment.monitored]
+        self._shortest = min((attachment.interval for attachment in monitored), default=terms.interval)
         for attachment in monitored:
             attachment.last_heard += late
             if now - attachment.last_heard > terms.missed * attachment.interval:

@@ -43,7 +43,10 @@ DEGRADATIONS = {"TOO_MANY_PROCESSES": "ProcessLimit", "TOO_MANY_THREADS": "Threa
 
 
 class ThreadObserver(Protocol):
-    """Notified of changes to local threads and groups. Implemented by the links to peer routers."""
+    """An observer of changes to the Router threads and groups at this router.
+
+    The links to the other routers of the domain implement it, in order to announce the changes.
+    """
 
     def thread_added(self, entry: ThreadRecord) -> None:
         """Handle a new local thread."""
@@ -54,7 +57,7 @@ class ThreadObserver(Protocol):
         ...
 
     def threads_moving(self, names: Sequence[str]) -> None:
-        """Handle local threads that are expected at another router, because this one is stopping."""
+        """Handle the news that these Router threads will register at another router, because this one is stopping."""
         ...
 
     def group_changed(self, group: str, *, here: bool) -> None:
@@ -63,7 +66,7 @@ class ThreadObserver(Protocol):
 
 
 class Switch:
-    """Holds the routing tables and forwards parcels, receipts, signals and crash notices. No I/O."""
+    """Holds the routing tables and forwards messages, receipts, signals and crash notices. No I/O."""
 
     def __init__(self, settings: RouterSettings, clock: Clock) -> None:
         self.settings = settings
@@ -80,35 +83,41 @@ class Switch:
         self.traces = Tracer()
         self.unknown_recipients = UnknownRecipientBuffer(clock, settings.grace, settings.grace_bytes)
         self.outlets: set[Outlet] = set()
-        """Outlets of local processes."""
+        """The output queues of the local processes."""
         self.links: set[Outlet] = set()
-        """Outlets of all linked routers."""
+        """The output queues of all linked routers."""
         self.peers: set[Outlet] = set()
         """The subset of `links` that leads to routers of this domain."""
         self.observers: set[ThreadObserver] = set()
         self.awaited_groups: set[str] = set()
-        """The groups of the subscribers that this router has sent away. Their load-balanced messages wait."""
+        """The groups whose members are expected to reconnect to another router, because this one is stopping.
+
+        Load-balanced messages to those groups wait instead of being dropped.
+        """
         self._moving: set[str] = set()
         self.on_vacated: Callable[[str], None] = lambda _: None
-        """Called with the name of each thread that has left the registry."""
+        """A callback that receives the name of each endpoint that is removed from the registry."""
         self.messages = 0
         """Number of messages forwarded."""
         self.dropped: Counter[str] = Counter()
-        """Number of messages dropped, by notice."""
+        """Number of dropped messages for each drop reason, such as `skal-drop-no-recipient`."""
         self.group_loss_at: float | None = None
-        """Monotonic time at which a member last missed group messages."""
+        """Monotonic time at which a group member last missed messages sent to its group; None if none has."""
         self.overflows: Callable[[Outlet], OverflowStore | None] = lambda _: None
-        """Creates the overflow of an outlet that is at its limit, if spilling is possible."""
+        """Creates the Redis storage that takes the excess messages of an output queue at its memory limit.
+
+        It returns None if spilling is not possible.
+        """
         self.has_spill = False
         self.held_broadcasts = HeldBroadcasts(
             self.groups, self.registry, settings.router, clock, partial(self.count, DROP_GROUP_FULL)
         )
         self._stalls: dict[Outlet, float] = {}
-        """Full outlets, with the time at which each became full."""
+        """The output queues that became full and have not drained since, with the time at which each became full."""
 
     @property
     def stalled(self) -> int:
-        """Number of full outlets."""
+        """Number of output queues to client processes or linked routers that became full and have not drained since."""
         return len(self._stalls)
 
     def configure(self, settings: RouterSettings) -> None:
@@ -129,18 +138,21 @@ class Switch:
                 outlet.set_limits(limits)
 
     def outlet(self, name: str) -> Outlet:
-        """Create an outlet for a process or router."""
+        """Create an output queue to a process or router."""
         return self.connect(Outlet(name, self.settings.outlets))
 
     def connect(self, outlet: OutletT) -> OutletT:
-        """Make an outlet resume its paused senders when it drains, and return it."""
+        """Connect an output queue to this switch, and return the queue.
+
+        The queue then uses the switch's clock, and calls the switch to resume its paused senders when it drains.
+        """
         outlet.release, outlet.monotonic = self._low, self.clock.monotonic
         return outlet
 
     # Messages.
 
     def parcels(self, parcels: Iterable[pb.Parcel], source: Outlet | None) -> None:
-        """Forward parcels from a process or link."""
+        """Forward batches of messages from a process or link."""
         for parcel in parcels:
             if parcel.ttl:
                 parcel.ttl -= 1
@@ -149,9 +161,11 @@ class Switch:
                 self._ttl_expired(parcel, source)
 
     def reroute(self, parcels: Iterable[pb.Parcel], *, transmitted: bool) -> None:
-        """Dispose of the parcels of a link that was abandoned. `transmitted` ones may have reached the other router.
+        """Reroute or drop the messages that were queued for a link that has failed permanently.
 
-        Those are never forwarded again. Only a sender makes copies, so that it knows when a drop notice is conclusive.
+        `transmitted` means that the messages were already sent and may have arrived. The router never forwards such
+        messages again itself, but leaves retransmission to their sender. The sender thus always knows whether a
+        duplicate may exist, and so whether a later report of a drop really means that the message was not delivered.
         """
         extra = f"router {self._here()} lost the link that carried the message"
         for parcel in parcels:
@@ -185,7 +199,11 @@ class Switch:
             self._hold_or_drop(name, parcel)
 
     def _is_for_former_member(self, name: str, parcel: pb.Parcel) -> bool:
-        """Return whether a load-balanced parcel should go to another member, instead of waiting for an unknown one."""
+        """Return whether to refuse at once a load-balanced message whose chosen member, `name`, is unknown.
+
+        The sender then chooses another member of the group. Otherwise the message may be buffered in case the member
+        reconnects.
+        """
         if parcel.flags & RETRANSMITTED:
             return False
         if parcel.group in self.awaited_groups:
@@ -213,7 +231,7 @@ class Switch:
         return f"{self.settings.router}@{self.settings.domain}"
 
     def _send(self, parcel: pb.Parcel, outlet: Outlet) -> bool:
-        """Queue a parcel, and return whether there was room for it."""
+        """Add a batch of messages to an output queue, and return whether there was room for it."""
         if parcel.timeout_ms > 0:
             parcel.queued_ms = int(self.clock.monotonic() * 1000)
         elif parcel.queued_ms:
@@ -235,7 +253,10 @@ class Switch:
         return True
 
     def _spill(self, parcel: pb.Parcel, outlet: Outlet) -> bool:
-        """Put a parcel in the outlet's overflow. Return False if that is not possible now."""
+        """Put a batch of messages into the Redis overflow queue of the output queue `outlet`.
+
+        Return False if there is no overflow queue, or if it refuses the batch.
+        """
         overflow = outlet.overflow or self.overflows(outlet)
         if overflow is None:
             return False
@@ -245,7 +266,10 @@ class Switch:
         return overflow.put(parcel)
 
     def _pause(self, parcel: pb.Parcel, outlet: Outlet) -> None:
-        """Send xoff to the parcel's sender if the outlet is full."""
+        """Tell the sender of a batch to pause if the output queue is full or is spilling to Redis.
+
+        The sender of a multicast is not paused.
+        """
         if outlet.full or outlet.spilling:
             self._stalls.setdefault(outlet, self.clock.monotonic())
             if not parcel.flags & MULTICAST:
@@ -253,14 +277,14 @@ class Switch:
                 self._signal(parcel.recipient, parcel.sender, pb.SIGNAL_KIND_XOFF)
 
     def _fan_out(self, parcel: pb.Parcel, group: str, source: Outlet | None) -> None:
-        """Forward to every process with members, and to peer routers unless the parcel came from one."""
+        """Forward a broadcast to every process with members, and to peer routers unless it came from one."""
         outlets = self.groups.outlets(group)
         is_held = bool(self.held_broadcasts.detached) and self._keep_for_absent_members(parcel, group)
         is_kept = self.unknown_recipients.is_recovering and self._keep_for_returning_members(
             parcel, group, was_forwarded=is_held or bool(outlets) or source in self.peers
         )
         if source in self.peers:
-            for outlet in [each for each in outlets if each not in self.peers]:
+            for outlet in [outlet for outlet in outlets if outlet not in self.peers]:
                 self._broadcast(parcel, group, outlet)
         elif outlets:
             accepted = False
@@ -294,7 +318,11 @@ class Switch:
         return is_kept
 
     def _broadcast(self, parcel: pb.Parcel, group: str, outlet: Outlet) -> bool:
-        """Queue a parcel for the members behind an outlet, and return whether there was room for any of them."""
+        """Queue a broadcast for the group members at one client process or linked router.
+
+        Slow members get it through their own backlogs, unless it is urgent or is a probe without messages. Return
+        whether any queue had room for it.
+        """
         if outlet not in self.held_broadcasts.processes or not parcel.count or parcel.flags & URGENT:
             return self._send(parcel, outlet)
         backlogs, shared = self.held_broadcasts.split(parcel, group, outlet)
@@ -316,7 +344,7 @@ class Switch:
         return accepted
 
     def replay_broadcasts(self, group: str, outlet: Outlet) -> None:
-        """Send a process that has returned after a restart the broadcasts that it has missed."""
+        """Send a reconnected process the broadcasts to a group that it missed during a router restart."""
         for recent in self.unknown_recipients.broadcasts(group):
             if self._broadcast(recent.parcel, group, outlet) and not recent.was_forwarded:
                 recent.was_forwarded = True
@@ -335,7 +363,10 @@ class Switch:
             self.drop(parcel, pb.OUTCOME_TTL, f"ttl expired at router {here}: send the message with a higher ttl")
 
     def drop(self, parcel: pb.Parcel, outcome: pb.Outcome, extra: str, notice: str = "") -> None:
-        """Drop a parcel, and notify its sender, for multicast only on request. `notice` defaults to the outcome's."""
+        """Drop a batch of messages, and tell its sender. A multicast's sender is told only if it asked for that.
+
+        `notice` is the code for the reason of the drop. By default, it is derived from `outcome`.
+        """
         notice = notice or DROP_NAMES[outcome]
         notify = not parcel.flags & MULTICAST or parcel.flags & (NOTIFY_DROP | CONFIRM)
         if notify:
@@ -350,7 +381,11 @@ class Switch:
             self.traces.record(parcel, notice)
 
     def count(self, notice: str, messages: int, *, group: bool = False) -> None:
-        """Count dropped messages. `group` marks group messages that did not fit into a queue."""
+        """Add `messages` to the counter for the drop reason `notice`.
+
+        Set `group` if they were multicasts that did not fit into a queue, so that the router reports the loss in its
+        status.
+        """
         if messages:
             self.dropped[notice] += messages
             if group or notice in (DROP_GROUP_FULL, DROP_DISCONNECTED):
@@ -359,7 +394,10 @@ class Switch:
     # Receipts, signals and crashes.
 
     def receipts(self, receipts: Iterable[pb.Receipt]) -> None:
-        """Forward receipts, discarding those for threads that are neither known nor expected."""
+        """Forward delivery receipts to the senders of the messages that they report on.
+
+        A receipt for an unknown sender is buffered if that sender is expected to reconnect, and is otherwise discarded.
+        """
         for receipt in receipts:
             if receipt.ttl and (outlet := self._next_hop(receipt.sender)):
                 receipt.ttl -= 1
@@ -369,7 +407,12 @@ class Switch:
                 self.unknown_recipients.hold_receipt(name if domain == self.settings.domain else f"@{domain}", receipt)
 
     def signals(self, signals: Iterable[pb.Signal]) -> None:
-        """Forward signals. Answer an ntf-xon for an unknown thread with xon, so that its sender resumes."""
+        """Forward flow control signals, which pause and resume senders, toward their recipients.
+
+        If a paused sender asks about a recipient that is unknown and is not expected to reconnect, the router itself
+        tells the sender to resume. The exception is a group whose broadcasts must stay paused, because a buffer for its
+        members is filling up.
+        """
         for signal in signals:
             outlet = self._next_hop(signal.recipient)
             asks = signal.kind == pb.SIGNAL_KIND_NTF_XON
@@ -404,12 +447,15 @@ class Switch:
         self.release(waiters)
 
     def release(self, waiters: Iterable[Waiter]) -> None:
-        """Send xon to waiting senders."""
+        """Tell paused senders that they may resume (xon)."""
         for sender, recipient in waiters:
             self._signal(recipient, sender, pb.SIGNAL_KIND_XON)
 
     def obituary(self, obituary: pb.Obituary, source: Outlet | None) -> None:
-        """Forward a crash notice to every process and link, once."""
+        """Forward the notice of a crashed process to the client processes and linked routers.
+
+        A notice that this router has already seen is ignored.
+        """
         if obituary.id in self.crashes.arrivals or (obituary.late and not self._trim(obituary)):
             return
         record = self.crashes.add(obituary, self.clock.monotonic())
@@ -418,23 +464,23 @@ class Switch:
         self.unknown_recipients.expect(name for name, domain in addresses if domain == self.settings.domain)
         for outlet in self.outlets | self.links:
             is_too_old = obituary.late and record.crashed_at < outlet.crashes_since
-            if outlet is not source and not is_too_old:
+            if outlet.wants_obituaries and outlet is not source and not is_too_old:
                 outlet.obituary(obituary)
 
     def repeat_obituary(self, record: CrashRecord, outlet: Outlet) -> None:
-        """Send a link a crash notice that it may have missed."""
+        """Resend the notice of a crashed process to a linked router that may have missed it."""
         obituary = record.late_notice(self.clock.monotonic())
         if self._trim(obituary):
             outlet.obituary(obituary)
 
     def _trim(self, obituary: pb.Obituary) -> bool:
-        """Remove the threads that run again from a late notice, and return whether it is still of use.
+        """Remove restarted endpoints from a late crash notice, and return whether to send it.
 
-        Processes would give up their messages to those threads.
+        Otherwise the clients that receive the notice would fail their pending messages to endpoints that are running.
         """
         if not obituary.threads:
             return True
-        obituary.threads[:] = [each for each in obituary.threads if not self._runs_again(each, obituary.since_ms)]
+        obituary.threads[:] = [thread for thread in obituary.threads if not self._runs_again(thread, obituary.since_ms)]
         return bool(obituary.threads)
 
     def _runs_again(self, address: str, since_ms: int) -> bool:
@@ -456,12 +502,12 @@ class Switch:
             observer.thread_added(entry)
 
     def learn_thread(self, entry: ThreadRecord) -> None:
-        """Register a local or remote thread, and forward the parcels that were held for it."""
+        """Register a local or remote named thread, and forward the messages that were waiting for it."""
         self.registry.add(entry)
         self._forward_held(entry.name, entry.outlet)
 
     def set_routes(self, routes: dict[str, Outlet]) -> None:
-        """Replace the routes to other domains, and forward the parcels that were held for them."""
+        """Replace the routes to other domains, and forward the messages that were held for them."""
         self.routes = routes
         for domain, outlet in routes.items():
             self._forward_held(f"@{domain}", outlet)
@@ -473,7 +519,7 @@ class Switch:
         self.receipts(held.receipts)
 
     def remove_thread(self, name: str, outlet: Outlet) -> None:
-        """Unregister a local thread, and announce that to peers."""
+        """Unregister a local thread, and announce that to peers unless it was already announced as moving."""
         self.held_broadcasts.discard(outlet, name)
         for group in self.groups.drop(name, outlet):
             self._group_changed(group, here=False)
@@ -486,14 +532,17 @@ class Switch:
             self.on_vacated(name)
 
     def announce_moving(self, names: Sequence[str]) -> None:
-        """Have the domain keep the messages for local threads until they register at another router."""
+        """Announce that these Router threads will leave this router and register at another one.
+
+        The routers of the domain buffer messages for them in the meantime.
+        """
         self._moving.update(names)
         self.unknown_recipients.expect(names, RESTART_FACTOR)
         for observer in self.observers:
             observer.threads_moving(names)
 
     def forget_thread(self, name: str, outlet: Outlet) -> None:
-        """Remove a remote thread from the registry if it is at `outlet`."""
+        """Remove a remote thread from the registry if it is reached through this output queue."""
         if self.registry.remove(name, outlet):
             self.alarms.forget(ALARM_RECIPIENT_STALLED, f"{name}@{self.settings.domain}")
             self.on_vacated(name)
@@ -515,7 +564,10 @@ class Switch:
             observer.group_changed(group, here=here)
 
     def tick(self) -> None:
-        """Drop expired held parcels, and raise alarms for stalled outlets. Call several times per second."""
+        """Drop the messages whose unknown recipients never appeared, and raise alarms for stalled queues.
+
+        Call this several times per second.
+        """
         self._limit_queues()
         self._check_stalls()
         self.held_broadcasts.tick()

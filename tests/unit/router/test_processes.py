@@ -178,6 +178,15 @@ def test_evicted_thread_is_notified_that_its_name_is_taken(switch, processes):
     assert len(switch.registry) == 0
 
 
+def test_eviction_looks_at_no_other_process(switch, processes):
+    moved, other = attach(processes, threads=["b"]), attach(processes, "q", 2)
+    del other.outlet  # A search through all processes would fail.
+
+    processes.evict(switch.registry.entries["b"], None)
+
+    assert (moved.over, other.over) == (True, False)
+
+
 def test_alarm_with_an_unknown_origin_is_attributed_to_the_process(switch, processes):
     attachment = attach(processes, threads=["b"])
     alarms = [pb.Alarm(name="n", on=True, origin=origin) for origin in ("b@x", "z@x")]

@@ -12,11 +12,24 @@ from forebay.router.processes import ProcessTable
 from forebay.runtime.clock import Clock
 
 SETTINGS = ProcessSettings(shutdown_timeout=2.0, prefetch=MAX_PREFETCH)
-"""Only the prefetch of each member limits what a caller gives to it."""
+"""The settings of the client processes that the router runs internally on behalf of gRPC callers.
+
+Their `prefetch` is set to the maximum, so that deliveries are limited only by the prefetch that each subscriber
+requests.
+"""
+DORMANT_AFTER_SECONDS = 2 * SETTINGS.idle
+"""Seconds without traffic after which the router suspends the periodic timer of a `Subscribe` stream.
+
+This is twice the idle timeout for recipients, so the timer has already discarded their state by then.
+"""
 
 
 class EmbeddedProcess(BaseProcess):
-    """Hosts threads for one caller. The router's `names` rules apply to it as to the caller's own process."""
+    """A client process that runs inside the router, and hosts endpoints on behalf of one gRPC caller.
+
+    The router's rules for endpoint names (`names`) are checked against the caller's certificate, as if the caller had
+    connected with its own process.
+    """
 
     def __init__(self, name: str, processes: ProcessTable, principals: Sequence[str], clock: Clock) -> None:
         """Attach to the router. Raises `ResourceExhaustedError` if it has too many processes."""
@@ -24,12 +37,37 @@ class EmbeddedProcess(BaseProcess):
         attachment = processes.attach(pb.Hello(process=name, incarnation=self.incarnation), principals)
         self._stream = self.transport = EmbeddedTransport(self, attachment, processes)
 
+    async def _tick(self) -> None:
+        """Run the process's periodic checks, and suspend them while its `Subscribe` stream is idle.
+
+        An idle stream also gets no notices about crashed processes. Both measures save work in a router that has many
+        idle subscribers.
+        """
+        if self.incoming.subscription is None:
+            return await super()._tick()
+        transport = self.transport
+        while True:
+            transport.outlet.wants_obituaries = transport.has_traffic.is_set()
+            await transport.has_traffic.wait()
+            self.now = self.clock.monotonic()
+            ticking = self.spawn(super()._tick())
+            while transport.has_traffic.is_set() or self._is_waiting():
+                transport.has_traffic.clear()
+                await self.clock.sleep(DORMANT_AFTER_SECONDS)
+            ticking.cancel()
+
+    def _is_waiting(self) -> bool:
+        """Return whether the process has unhandled or unacknowledged messages, or is paused by a recipient."""
+        return not self.outboxes.empty or any(thread.load or thread.gate.blockers for thread in self.threads.values())
+
 
 class EmbeddedTransport:
-    """Passes requests and responses directly between a process and its attachment."""
+    """Connects a client that runs inside the router to that router, with direct calls and no socket."""
 
     def __init__(self, process: BaseProcess, attachment: Attachment, processes: ProcessTable) -> None:
         self.attached = asyncio.Event()
+        self.has_traffic = asyncio.Event()
+        """An event that is set whenever a message, acknowledgement or signal passes to or from the router."""
         self.outlet = attachment.outlet
         self._process = process
         self._attachment = attachment
@@ -41,7 +79,7 @@ class EmbeddedTransport:
         process.outgoing.wake_later = process.outgoing.flush_receipts
 
     async def run(self) -> None:
-        """Exchange requests and responses until the process leaves."""
+        """Pass requests and responses between the in-process client and the router, until the client shuts down."""
         self._process.welcome(self._attachment.welcome())
         self.attached.set()
         while not self._leaving:
@@ -55,12 +93,16 @@ class EmbeddedTransport:
         self.send_pending()
 
     def receive_pending(self) -> None:
-        """Let the process handle everything that the router has queued."""
+        """Deliver all responses that the router has queued for the in-router client process, synchronously."""
         while (response := self._attachment.take()) is not None:
+            self._note_traffic(response)
             self._process.receive(response)
 
     def detach(self) -> None:
-        """Send what is queued, and remove the process's threads from the router at once."""
+        """Disconnect the in-process client from the router at once.
+
+        This passes on its queued requests, and then unregisters its Router threads.
+        """
         self.send_pending()
         self._attachment.close()
         self.attached.clear()
@@ -69,14 +111,20 @@ class EmbeddedTransport:
         """Let the router handle everything that the process has queued."""
         while (request := self._process.outgoing.take(self._process.clock.monotonic())) is not None:
             if not self._attachment.over:
+                self._note_traffic(request)
                 self._attachment.handle(request)
 
+    def _note_traffic(self, message: pb.AttachRequest | pb.AttachResponse) -> None:
+        if not self.has_traffic.is_set() and message.HasField("freight"):
+            self.outlet.wants_obituaries = True
+            self.has_traffic.set()
+
     def has_backlog(self) -> bool:
-        """Return whether the router still has something for the process."""
+        """Return whether the router has queued traffic that this in-process client has not received yet."""
         return self._attachment.has_backlog
 
     def leave(self) -> None:
-        """Let `run` return."""
+        """Ask the transport to stop, which makes its `run` coroutine return."""
         self._leaving = True
         self._wakeup.set()
 
