@@ -40,8 +40,7 @@ BATCHED = ClientPopulation(200, 50)
 MAX_GRPC_SECONDS = 2.0
 STORED = ClientPopulation(10_000 * SCALE, 10)
 PAGE = 1000
-RELEASE = "22df7d3c"
-"""Release 0.7.0."""
+RELEASE = "0.7.0"
 GRPC_CPU_GOAL = 0.6
 MAX_MEMORY = 600
 """Memory limit for a million peers, in MiB."""

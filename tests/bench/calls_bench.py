@@ -33,8 +33,7 @@ from forebay.testing import TemporaryServices
 from forebay.testing.manifests import resource
 from support.common.environment import CHECKOUT
 
-RELEASE = "0aecfc50"
-"""Release 0.9.0."""
+RELEASE = "0.9.0"
 LOAD = Path(__file__).with_name("calls_load.py")
 MANIFESTS = {
     "store": [resource("Store", "bench", {}), resource("StoreQueue", "jobs", {"storeRef": {"name": "bench"}})],

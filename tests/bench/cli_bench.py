@@ -1,4 +1,4 @@
-"""CPU time of a client command, from start to exit, against commit 84a5cdb.
+"""CPU time of a client command, from start to exit, against release 0.1.0.
 
 The results are in milliseconds, so a ratio below 1 is better. Both versions use the same interpreter and libraries,
 have their byte code cached, and call the same services.
@@ -16,14 +16,17 @@ from pathlib import Path
 from bench.common import in_turns, ratio_line, scratch_directory
 from support.common.client_commands import COMMANDS, client_commands
 from support.common.environment import CHECKOUT, FOREBAY
+from support.common.releases import COMMITS
 
-RELEASED = "84a5cdb"
+RELEASED = "0.1.0"
 ROWS = [name for name in COMMANDS if name != "shovel"]
 """The release has no Shovel."""
 
 
 def unpack_release(directory: Path) -> Path:
-    archive = subprocess.run(["git", "archive", RELEASED, "services"], cwd=CHECKOUT, capture_output=True, check=True)
+    archive = subprocess.run(
+        ["git", "archive", COMMITS[RELEASED], "services"], cwd=CHECKOUT, capture_output=True, check=True
+    )
     subprocess.run(["tar", "-x", "-C", directory], input=archive.stdout, check=True)
     return directory / "services"
 

@@ -2,6 +2,7 @@
 
 import statistics
 import sys
+import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
@@ -76,3 +77,8 @@ def cost(pid: int) -> Cost:
     family = [process, *process.children(recursive=True)]
     times = [member.cpu_times() for member in family]
     return Cost(sum(time.user + time.system for time in times), sum(member.memory_info().rss for member in family))
+
+
+def cpu_seconds(pid: int) -> float:
+    """Return the CPU time of one process. Unlike `cost`, it is not rounded to clock ticks."""
+    return time.clock_gettime((~pid << 3) | 2)  # clock_getcpuclockid(3)

@@ -29,8 +29,7 @@ from compat.released_code import extract
 from support.common.environment import CHECKOUT
 from support.conduit.server import ConduitProcess
 
-RELEASE = "22df7d3c"
-"""Release 0.7.0."""
+RELEASE = "0.7.0"
 LOAD = Path(__file__).with_name("conduit_grpc_load.py")
 
 

@@ -8,12 +8,11 @@ that each goes to another consumer.
 
 import argparse
 import asyncio
-import time
 from contextlib import AsyncExitStack
 
 import psutil
 
-from bench.common import ratio_line
+from bench.common import cpu_seconds, ratio_line
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from forebay.runtime.grpc.connections import raise_open_file_limit
@@ -52,18 +51,15 @@ async def measure(consumers: int, connections: int, messages: int) -> dict[str, 
             (queue,) = await store.queues()
             return (queue.consumers, queue.counters.acked) == (attached, acknowledged)
 
-        def cpu() -> float:
-            return time.clock_gettime((~server.pid << 3) | 2)  # clock_getcpuclockid(3)
-
         await eventually(lambda: reached(consumers, 0), within=300, every=0.5)
-        started = cpu()
+        started = cpu_seconds(server.pid)
         await asyncio.sleep(IDLE_SECONDS)
-        results = {"idle": (cpu() - started) * 1e6 / IDLE_SECONDS}
-        started = cpu()
+        results = {"idle": (cpu_seconds(server.pid) - started) * 1e6 / IDLE_SECONDS}
+        started = cpu_seconds(server.pid)
         for _ in range(messages):
             await store.publish("jobs", bytes(1000))
         await eventually(lambda: reached(consumers, messages), every=0.1)
-        results["delivery"] = (cpu() - started) * 1e6 / messages
+        results["delivery"] = (cpu_seconds(server.pid) - started) * 1e6 / messages
         results["memory"] = psutil.Process(server.pid).memory_info().rss / 2**20
         for task in tasks:
             task.cancel()

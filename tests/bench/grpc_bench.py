@@ -38,8 +38,7 @@ from compat.released_code import extract
 from forebay.client import Store
 from support.store.server import StoreServer, run_store
 
-RELEASE = "fe767f64"
-"""Release 0.5.0."""
+RELEASE = "0.5.0"
 QUEUE, HOST = "jobs", "team"
 MESSAGES_PER_SECOND = 20_000
 """Python clients move this many messages for each of `--seconds`."""

@@ -47,10 +47,10 @@ Send = Callable[[int], Awaitable[tuple[float, float]]]
 
 
 @contextmanager
-def released_sources(commit: str) -> Iterator[Path]:
+def released_sources(version: str) -> Iterator[Path]:
     """Unpack the package of a release from the git history."""
     with scratch_directory() as directory:
-        yield extract(commit, directory, "services") / "services"
+        yield extract(version, directory, "services") / "services"
 
 
 @asynccontextmanager

@@ -13,7 +13,7 @@
     many         uniform articles to 50 peers
     grpc         client library, durable intake and sending to one peer, with varied articles, against release 0.7.0
     grpc-large   the same with binaries of 750 KB
-    outfeed      the same with uniform articles, against commit 84a5cdb
+    outfeed      the same with uniform articles, against release 0.1.0
     backlog      sending a backlog, against innfeed with a batch file; `innd-1` and `innd-2` send it to a real innd
     queue        sending the memory queue, without Redis, against the same
     large        sending a backlog of 750 KB articles, against `sendall`
@@ -61,11 +61,9 @@ from support.outfeed.articles import Article
 
 MANY_PEERS = 50
 LARGE_WINDOW = 20
-FIRST_RELEASE = "84a5cdb"
-RELEASE = "22df7d3c"
-"""Release 0.7.0."""
-TWO_SYNCS_RELEASE = "69ca4d82"
-"""Release 0.8.0."""
+FIRST_RELEASE = "0.1.0"
+RELEASE = "0.7.0"
+TWO_SYNCS_RELEASE = "0.8.0"
 ALWAYS_CHECK = "no-check-high: 100.0 no-check-low: 100.0"
 """By default, innfeed omits CHECK while nearly all articles are accepted."""
 ROUND_TRIP_SECONDS = 0.02
@@ -150,11 +148,11 @@ class Bench:
             )
 
     async def against_release(
-        self, name: str, commit: str, kind: str, count: int, goal: float | None = None, cpu_goal: float | None = None
+        self, name: str, version: str, kind: str, count: int, goal: float | None = None, cpu_goal: float | None = None
     ) -> None:
         """Measure the whole path, from the client library to a peer."""
-        with released_sources(commit) as released:
-            sources = {"outfeed": CURRENT_SOURCES, commit: released}
+        with released_sources(version) as released:
+            sources = {"outfeed": CURRENT_SOURCES, version: released}
             contenders = {each: functools.partial(client_rate, path, kind, count) for each, path in sources.items()}
             await self.compare(name, goal, cpu_goal, **contenders)
 
@@ -178,7 +176,7 @@ class Bench:
             send = functools.partial(send_from_afar, nearby, ROUND_TRIP_SECONDS)
             await self.compare("relay-far", None, None, **relays(send, count, 1))
 
-    async def on_cloud_disk(self, name: str, count: int, commit: str = "", goal: float | None = None) -> None:
+    async def on_cloud_disk(self, name: str, count: int, version: str = "", goal: float | None = None) -> None:
         """Measure the relay with slow syncs, against a release or else against INN, which does not sync."""
         with ExitStack() as stack:
             sender = stack.enter_context(innfeed_spool(CORPORA["varied"](count)))
@@ -189,8 +187,8 @@ class Bench:
                 start = functools.partial(outfeed_relay, environment=disk.environment | {"PYTHONPATH": str(sources)})
                 return functools.partial(relay_rate, start, send, count, 1)
 
-            if commit:
-                rival = {commit: slowed(stack.enter_context(released_sources(commit)))}
+            if version:
+                rival = {version: slowed(stack.enter_context(released_sources(version)))}
             else:
                 rival = {"inn": functools.partial(relay_rate, inn_relay, send, count, 1)}
             with disk.slowed(SYNC_NANOSECONDS):

@@ -32,10 +32,11 @@ from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.pb.store.v1.store_pb2_grpc import StoreServiceStub
 from support.common.direct import blocking_channel
 from support.common.environment import CHECKOUT
+from support.common.releases import COMMITS
 from support.store.server import StoreServer, run_store
 
 ROWS = 200_000 * int(os.environ.get("SCALE", "1"))
-RELEASED = "f5426c90"
+RELEASED = "0.2.0"
 BODY_BYTES = 200
 BATCH = 1000
 QUEUE = "orders"
@@ -116,8 +117,9 @@ async def round_trip(server: StoreServer, rows: int, archive: Path, *options: st
 
 
 @contextmanager
-def released_code(commit: str = RELEASED) -> Iterator[None]:
+def released_code(version: str = RELEASED) -> Iterator[None]:
     """Make child processes run the release, which is unpacked from the git history."""
+    commit = COMMITS[version]
     command = ["git", "archive", commit, "services", "spark"]
     archive = subprocess.run(command, cwd=CHECKOUT, capture_output=True, check=False)
     assert not archive.returncode, f"this needs commit {commit} in the git history: {archive.stderr.decode()}"

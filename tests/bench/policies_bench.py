@@ -13,17 +13,13 @@ import time
 
 import pika
 
-from bench.common import scratch_directory
+from bench.common import cpu_seconds, scratch_directory
 from forebay.api.model import MAX_LIST_LENGTH
 from support.store.server import StoreServer
 
 TARGET_MS = 250
 STEPS = {"add": 1000, "change": 2000, "remove": None}
 """The length limit after each."""
-
-
-def cpu_seconds(server: StoreServer) -> float:
-    return time.clock_gettime((~server.pid << 3) | 2)  # clock_getcpuclockid(3)
 
 
 def longest_pauses(server: StoreServer, started: threading.Event, done: threading.Event) -> tuple[float, float]:
@@ -34,10 +30,10 @@ def longest_pauses(server: StoreServer, started: threading.Event, done: threadin
         started.set()
         while not done.wait(0.002):
             began = time.perf_counter()
-            used = cpu_seconds(server)
+            used = cpu_seconds(server.pid)
             channel.exchange_declare("amq.topic", passive=True)
             elapsed = max(elapsed, time.perf_counter() - began)
-            cpu = max(cpu, cpu_seconds(server) - used)
+            cpu = max(cpu, cpu_seconds(server.pid) - used)
     return elapsed * 1000, cpu * 1000
 
 
@@ -49,14 +45,14 @@ async def measure(server: StoreServer, step: str, policies: int) -> None:
     done = threading.Event()
     probe = asyncio.ensure_future(asyncio.to_thread(longest_pauses, server, started, done))
     await asyncio.to_thread(started.wait, 60)
-    before = cpu_seconds(server)
+    before = cpu_seconds(server.pid)
     try:
         await server.applied()
         await asyncio.sleep(1)  # for the work that the queues do afterwards
     finally:
         done.set()
     elapsed, cpu = await probe
-    total = cpu_seconds(server) - before
+    total = cpu_seconds(server.pid) - before
     verdict = "met" if cpu <= TARGET_MS else "MISSED"
     print(f"policies-{step} total_cpu={total:.1f}s pause={elapsed:.0f}ms pause_cpu={cpu:.0f}ms {verdict}", flush=True)
     async with server.client() as store:
@@ -83,7 +79,7 @@ async def main() -> None:
         try:
             await server.start(within=1200)
             await server.applied()
-            print(f"  {len(names):,} queues were created in {cpu_seconds(server):.0f} s of CPU time", flush=True)
+            print(f"  {len(names):,} queues were created in {cpu_seconds(server.pid):.0f} s of CPU time", flush=True)
             for step in STEPS:
                 await measure(server, step, options.policies)
         finally:

@@ -20,7 +20,7 @@ from pathlib import Path
 import psutil
 import yaml
 
-from bench.common import ratio_line, scratch_directory
+from bench.common import cpu_seconds, ratio_line, scratch_directory
 from forebay.client import ConfigClient, make_message
 from support.common.environment import FOREBAY
 from support.common.eventually import eventually
@@ -79,7 +79,7 @@ class Trial:
 
     def _used(self) -> float:
         """Return the CPU seconds of the Store's threads, more precisely than in clock ticks."""
-        return time.clock_gettime((~self._server.pid << 3) | 2)  # clock_getcpuclockid(3)
+        return cpu_seconds(self._server.pid)
 
     @asynccontextmanager
     async def _cpu(self, row: str, scale: float) -> AsyncIterator[None]:

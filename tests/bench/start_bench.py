@@ -10,7 +10,6 @@ import asyncio
 import statistics
 import subprocess
 import sys
-import time
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from resource import RUSAGE_CHILDREN, getrusage
@@ -18,7 +17,7 @@ from typing import NamedTuple
 
 import psutil
 
-from bench.common import MIB, ratio_line, scratch_directory
+from bench.common import MIB, cpu_seconds, ratio_line, scratch_directory
 from forebay.client import make_message
 from forebay.runtime import configure_logs
 from support.store.pods import StorePods
@@ -54,8 +53,7 @@ class Start(NamedTuple):
 
     @classmethod
     def of(cls, pid: int) -> "Start":
-        cpu_seconds = time.clock_gettime((~pid << 3) | 2)  # clock_getcpuclockid(3)
-        return cls(cpu_seconds, psutil.Process(pid).io_counters().read_chars)
+        return cls(cpu_seconds(pid), psutil.Process(pid).io_counters().read_chars)
 
 
 def declare(server: StoreServer, backlog: Backlog) -> None:

@@ -33,7 +33,7 @@ from support.spark.queues import blocking_store
 from support.store.server import StoreServer
 
 ROWS = int(sys.argv[1]) if sys.argv[1:] else 100_000 * int(os.environ.get("SCALE", "1"))
-RELEASED = "8fb472d3"
+RELEASED = "0.3.0"
 RUNS = 3
 SCRIPT_BATCH = 10_000
 SCHEMA = "order_id BIGINT, region STRING, total DECIMAL(12,2), weight DOUBLE, placed_at TIMESTAMP"

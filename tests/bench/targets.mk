@@ -1,3 +1,5 @@
+##@ Benchmarks and the soak test
+
 # Each benchmark installs its rivals first. ARGS passes options, e.g. `make bench-store ARGS='--rows confirm-1'`.
 BENCH := cd tests && $(abspath $(BIN))/python -m
 
@@ -20,6 +22,7 @@ bench: venv ## Install the rivals and measure the figures of docs/performance.md
 	$(BENCH) bench.conduit_bench --rows defaults large round-trip fleet identities
 	$(BENCH) bench.conduit_grpc_bench
 	$(BENCH) bench.calls_bench
+	$(BENCH) bench.idle_bench
 	$(BENCH) bench.spark_bench --sizes 150000
 	$(BENCH) bench.archive_rate_bench
 	$(BENCH) bench.replay_rate_bench
@@ -101,6 +104,10 @@ bench-conduit-grpc: venv ## Compare conduit's gRPC interface with release 0.7.0
 .PHONY: bench-calls
 bench-calls: venv ## Compare the CPU time of the Python clients' ordinary calls with release 0.9.0
 	$(BENCH) bench.calls_bench $(ARGS)
+
+.PHONY: bench-idle
+bench-idle: venv ## Measure each service beside 2,000 idle clients, and a ConduitNode's stop with 2,000 dead devices
+	$(BENCH) bench.idle_bench $(ARGS)
 
 .PHONY: bench-router
 bench-router: venv ## Measure router against nats-server (SCALE=10 for the full sizes)

@@ -26,7 +26,7 @@ Side = Callable[[Sequence[bytes]], AbstractAsyncContextManager[RunningTracker]]
 
 @asynccontextmanager
 async def run_announcer(release: str = "") -> AsyncIterator[AnnouncerServer]:
-    """Run an announcer, with the code of the commit `release` if that is given."""
+    """Run an announcer, with the code of the version `release` if that is given."""
     with scratch_directory() as directory:
         server = AnnouncerServer(directory, command=True, swarms={"maxPeers": 2_000_000})
         code = {"PYTHONPATH": str(extract(release, directory / "release", "services") / "services")} if release else {}
