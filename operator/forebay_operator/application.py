@@ -49,7 +49,7 @@ class Application:
     """The operator's workers, watches and timers."""
 
     def __init__(self, settings: Settings, namespace: str, kube: KubeClient, pods: PodClients) -> None:
-        """`namespace` is the namespace that the operator runs in."""
+        """Create the components. `namespace` is the namespace that the operator runs in."""
         self.registry = make_registry()
         self.heartbeats: dict[str, Heartbeat] = {}
         """The heartbeats that /healthz checks, by name."""
@@ -113,7 +113,11 @@ class Application:
             await until(changed, watch(scope, self._handle_event, heartbeat.beat, kinds.watched), self._watch_secrets())
 
     async def _watch_secrets(self) -> None:
-        """Watch the Secrets until cancelled. Even with `clusterWide`, only a namespace's Role allows that."""
+        """Watch the Secrets in the namespaces that the operator manages, until cancelled.
+
+        The `clusterWide` setting gives no access to Secrets. Unless `allNamespaces` is set, the operator therefore
+        watches only the namespaces in which it has a Role.
+        """
         namespaces = self._reconciler.namespaces
 
         async def is_accessible(namespace: str) -> bool:
@@ -149,7 +153,7 @@ async def operate(settings: Settings, namespace: str, http: Address) -> None:
         application.heartbeats[API_SERVER] = heartbeat
         server = HealthServer(application.heartbeats, application.registry)
         await server.start(http)
-        warning = asyncio.create_task(warn_until_answered(heartbeat, kube.address))
+        warning = asyncio.create_task(warn_until_answered(heartbeat, kube))
         try:
             work = lead(application, kube, namespace) if settings.leader_election else application.run()
             await until(signals.stop, work)
@@ -184,8 +188,11 @@ async def lead(application: Application, kube: KubeClient, namespace: str) -> No
 
 
 async def until(event: asyncio.Event, *work: Coroutine[Any, Any, None]) -> None:
-    """Run all of `work` until one part finishes or `event` is set, and propagate its exception."""
-    tasks = [asyncio.ensure_future(each) for each in (event.wait(), *work)]
+    """Run the `work` coroutines concurrently until one of them finishes or `event` is set.
+
+    The remaining coroutines are then cancelled. If the finished coroutine raised an exception, it is raised here.
+    """
+    tasks = [asyncio.ensure_future(part) for part in (event.wait(), *work)]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         for task in done:

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Mapping
+from http import HTTPStatus
 
 import structlog
 from aiohttp import web
@@ -11,13 +12,14 @@ from forebay.runtime import Address, AddressError, Clock
 from forebay.runtime.monitoring.http_runner import HttpRunner
 from forebay.runtime.monitoring.metrics import rendered
 from forebay.runtime.network.dual_stack import dualstack_socket
+from forebay_operator.kube import KubeClient
 
 MAX_SILENCE_SECONDS = 180.0
-"""Time without a heartbeat after which /healthz fails, so that the operator is restarted."""
+"""Seconds without a heartbeat after which /healthz fails, so that the operator is restarted."""
 API_SERVER = "API server"
-"""The name of the heartbeat that /readyz waits for."""
+"""The name of the heartbeat that records responses from the API server. /readyz fails until the first response."""
 WARNING_SECONDS = 10.0
-"""Interval of the warning while the API server has never answered."""
+"""Seconds between warnings while the API server has never answered."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -41,25 +43,40 @@ class Heartbeat:
         return self._clock.monotonic() - self._last
 
 
-async def warn_until_answered(heartbeat: Heartbeat, address: str) -> None:
-    """Log the likely cause of the API server's silence, until its first answer."""
+async def warn_until_answered(heartbeat: Heartbeat, kube: KubeClient) -> None:
+    """Log why no request to the API server has succeeded, until the first one does."""
     await asyncio.sleep(WARNING_SECONDS)
     while not heartbeat.has_beaten:
         log.warning(
-            "the API server has not answered yet, so the operator is not ready",
-            address=address,
-            remedy="A NetworkPolicy probably blocks it. The chart values networkPolicy.apiServerPorts and "
-            "networkPolicy.apiServerCidrs must allow the port and the address that "
-            "`kubectl get endpointslice kubernetes --namespace default` shows.",
+            "the API server has not accepted a request yet, so the operator is not ready",
+            address=kube.address,
+            problem=str(kube.last_error or "no answer"),
+            remedy=_remedy(kube.last_error.status if kube.last_error else 0),
         )
         await asyncio.sleep(WARNING_SECONDS)
+
+
+def _remedy(status: int) -> str:
+    """Return the remedy for an HTTP status, which is 0 without a response."""
+    if status == HTTPStatus.UNAUTHORIZED:
+        return (
+            "It refuses the operator's token. Check that the operator's ServiceAccount exists, and delete the pod to "
+            "get a new token. Outside a cluster, renew the credentials in the kubeconfig file."
+        )
+    if status:
+        return "It is overloaded or failing. Check `kubectl get --raw '/readyz?verbose'`."
+    return (
+        "A NetworkPolicy probably blocks it. The chart values networkPolicy.apiServerPorts and "
+        "networkPolicy.apiServerCidrs must allow the port and the address that "
+        "`kubectl get endpointslice kubernetes --namespace default` shows."
+    )
 
 
 class HealthServer:
     """The HTTP server for /healthz, /readyz and /metrics."""
 
     def __init__(self, heartbeats: Mapping[str, Heartbeat], registry: CollectorRegistry) -> None:
-        """`heartbeats` are checked by /healthz; the mapping may change later."""
+        """Create the server. /healthz checks `heartbeats`, a mapping that may change later."""
         self._heartbeats = heartbeats
         self._registry = registry
         application = web.Application()

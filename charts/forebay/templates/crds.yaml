@@ -7,7 +7,11 @@
 {{- $live := lookup $definition.apiVersion $definition.kind "" $definition.metadata.name }}
 {{- $found := dig "metadata" "annotations" dict $live }}
 {{- if or (not $live) (hasKey $found "meta.helm.sh/release-name") $.Values.crds.adopt }}
-{{- if not $.Values.crds.keep }}
+{{- if $.Values.crds.keep }}
+{{- /* Argo CD ignores the keep policy when it prunes what the chart no longer renders. */}}
+{{- $_ := set $annotations "argocd.argoproj.io/sync-options" "Prune=false" }}
+{{- $_ := set $annotations "argocd.argoproj.io/compare-options" "IgnoreExtraneous" }}
+{{- else }}
 {{- $_ := unset $annotations $policy }}
 {{- end }}
 {{- $labels := merge (include "forebay.labels" $ | fromYaml) $definition.metadata.labels }}

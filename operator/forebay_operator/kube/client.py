@@ -22,13 +22,13 @@ PAGE_SIZE = 500
 TIMEOUT = aiohttp.ClientTimeout(total=30.0, sock_connect=10.0)
 MAX_ATTEMPTS = 4
 MAX_RETRY_SECONDS = 10.0
-"""Caps the delay even if the API server asks for more, because a worker is blocked meanwhile."""
+"""Maximum seconds between retries, even if the API server asks for more, because a worker is blocked meanwhile."""
 MERGE_PATCH = "application/merge-patch+json"
 APPLY_PATCH = "application/apply-patch+yaml"
 METADATA_ONLY = "application/json;as=PartialObjectMetadata;g=meta.k8s.io;v=v1"
 METADATA_LIST = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 WATCH_SECONDS = 40
-"""The API server ends a watch after this time. One that lasts much longer has lost its connection."""
+"""Seconds after which the API server is asked to end a watch. One that lasts much longer has lost its connection."""
 WATCH_TIMEOUT = aiohttp.ClientTimeout(total=WATCH_SECONDS + 20, sock_connect=10.0)
 ANY_VERSION = "0"
 EXPIRED = 410
@@ -45,11 +45,16 @@ class KubeClient:
     """
 
     def __init__(self, api: ApiClient, answered: Callable[[], None] = lambda: None) -> None:
-        """`answered` is called whenever the API server proves available, also by a refusal such as 403 or 404."""
+        """Wrap an API client. `answered` is called whenever the API server proves available, even by a 403 or 404."""
         self.may_write: Callable[[], bool] = lambda: True
-        """Checked before every write except those made through `call`."""
+        """A function that returns whether the operator may currently write to the API server.
+
+        It is checked before each write request. Requests sent with the `call` method skip the check.
+        """
         self.requests: Counter[tuple[Verb, str]] = Counter()
         """Request counts by verb and resource, e.g. `outfeeds` or `outfeeds/status`."""
+        self.last_error: KubeError | None = None
+        """The latest error of any request other than a watch."""
         self._dynamic = DynamicClient(api)  # type: ignore[no-untyped-call]
         self._api = api
         self._answered = answered
@@ -105,7 +110,10 @@ class KubeClient:
         *,
         metadata_only: bool = False,
     ) -> tuple[list[Body], str]:
-        """Like `list_all`, with the list's resourceVersion. `reduce` selects what is kept of each object."""
+        """Return a consistent list of the objects of one kind, and the resourceVersion of that list.
+
+        `reduce` is applied to each object, to drop the fields that the caller does not need.
+        """
         options: dict[str, Any] = {"label_selector": labels or None, "field_selector": fields or None}
         if metadata_only:
             options["header_params"] = {"Accept": METADATA_LIST}
@@ -191,7 +199,7 @@ class KubeClient:
         return await self._merge(kind, namespace, name, subresource, body=body)
 
     async def patch_quietly(self, kind: Kind, namespace: str, name: str, body: Body, subresource: str = "") -> str:
-        """Like `patch`, but receive and return only the new resourceVersion."""
+        """Apply a merge patch, and receive and return only the new resourceVersion."""
         headers = {"Accept": METADATA_ONLY}
         patched = await self._merge(kind, namespace, name, subresource, body=body, header_params=headers)
         return str(patched["metadata"]["resourceVersion"])
@@ -251,7 +259,7 @@ class KubeClient:
             # The API server labels some JSON as plain text, such as the index of its schemas.
             body: Body = json.loads(await response.read())
         except FAILURES as failure:
-            error = to_kube_error(f"{method} {path}", failure)
+            error = self.last_error = to_kube_error(f"{method} {path}", failure)
             if not isinstance(error, UnavailableError):
                 self._answered()
             raise error from None

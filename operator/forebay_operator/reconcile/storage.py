@@ -1,4 +1,7 @@
-"""Changes to the size and class of volumes, which a StatefulSet cannot make: its claim templates are immutable."""
+"""Applies changes to the size and storage class of a StatefulSet's volumes.
+
+This needs special handling, because the volume claim templates of a StatefulSet are immutable.
+"""
 
 from collections.abc import Sequence
 from datetime import datetime, timedelta
@@ -12,27 +15,38 @@ from forebay_operator.errors import ForbiddenError, InvalidError, PendingError
 from forebay_operator.kube.kinds import STATEFUL_SET, VOLUME_CLAIM
 from forebay_operator.queue import Depth
 from forebay_operator.reconcile.checks import check_ours
+from forebay_operator.reconcile.claim_protection import protect_claims
 from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.resources import claim
+from forebay_operator.resources.labels import NAME
 
 TEMPLATES = "volumeClaimTemplates"
 REQUESTED_AT = "forebay.dev/size-requested-at"
-"""On a claim: when the operator last changed its size. Kubernetes records no time unless a driver responds."""
+"""The annotation on a volume claim that records when the operator last requested a new size.
+
+Kubernetes itself records no such time unless the storage driver responds.
+"""
 EXPANSION_TIME = timedelta(minutes=5)
 """Time after which an unfinished expansion is reported."""
+MAX_STORE_PODS = 5
+"""Maximum number of a Store's pods, including mirrors. The operator may not list claims, so it gets each by name."""
 
 
 async def ensure_stateful_set(context: ReconcileContext, body: Body, depth: Depth) -> list[ResourceIssue]:
-    """Apply a StatefulSet and expand its claims. Returns warnings about claims that cannot have the requested size.
+    """Apply a StatefulSet, expand its volume claims if needed, and protect them from pruning by Argo CD.
 
-    A changed claim template replaces the StatefulSet and leaves its pods running. Each step can be repeated after a
-    crash. Raises `PendingError` until the old StatefulSet is gone.
+    Returns warnings about the claims. If the volume claim template has changed, the StatefulSet is deleted and
+    recreated while its pods keep running. Each step can be repeated after a crash. Raises `PendingError` until the old
+    StatefulSet is gone.
     """
     found = await find_stateful_set(context, body)
     if TEMPLATES not in body["spec"]:
         await context.objects.ensure(body, depth)
         return []
-    warnings = await resize_claims(context, body)
+    used, spare = await find_claims(context, body)
+    # This comes first, because Argo CD can also prune the claims while the StatefulSet is being replaced.
+    unprotected = await protect_claims(context.kube, used + spare)
+    warnings = await resize_claims(context, body, used) + unprotected
     if found is not None and volume_settings(found) != volume_settings(body):
         # Apply the other changes first, so that an invalid pod template is rejected while the StatefulSet still exists.
         if TEMPLATES in found["spec"]:
@@ -45,7 +59,10 @@ async def ensure_stateful_set(context: ReconcileContext, body: Body, depth: Dept
 
 
 async def find_stateful_set(context: ReconcileContext, body: Body) -> Body | None:
-    """Return the existing StatefulSet, which must be ours. Raises `PendingError` while it is being deleted."""
+    """Return the existing StatefulSet with the name in `body`, or None.
+
+    It is an error if that StatefulSet belongs to another owner. Raises `PendingError` while it is being deleted.
+    """
     metadata = body["metadata"]
     found = await context.kube.find(STATEFUL_SET, metadata["namespace"], metadata["name"])
     if found is not None:
@@ -55,19 +72,39 @@ async def find_stateful_set(context: ReconcileContext, body: Body) -> Body | Non
     return found
 
 
-async def resize_claims(context: ReconcileContext, body: Body) -> list[ResourceIssue]:
-    """Expand the volumes that are smaller than the StatefulSet's template, and return warnings about the rest."""
-    namespace, size = body["metadata"]["namespace"], template_size(body)
-    names = (claim(name_of(body), ordinal) for ordinal in range(body["spec"]["replicas"]))
-    claims = [found for name in names if (found := await context.kube.find(VOLUME_CLAIM, namespace, name))]
-    issues = [await expand(context, each, body["spec"][TEMPLATES][0]) for each in claims if capacity(each) < size]
+async def find_claims(context: ReconcileContext, body: Body) -> tuple[list[Body], list[Body]]:
+    """Return two lists of a StatefulSet's volume claims: those of its current pods, and unused ones.
+
+    The unused claims are those that remain after a Store was scaled down.
+    """
+
+    async def find(ordinals: range) -> list[Body]:
+        namespace = body["metadata"]["namespace"]
+        names = (claim(name_of(body), ordinal) for ordinal in ordinals)
+        return [found for name in names if (found := await context.kube.find(VOLUME_CLAIM, namespace, name))]
+
+    replicas = body["spec"]["replicas"]
+    most_replicas = MAX_STORE_PODS if body["metadata"]["labels"][NAME] == "store" else 1
+    return await find(range(replicas)), await find(range(replicas, most_replicas))
+
+
+async def resize_claims(context: ReconcileContext, body: Body, claims: Sequence[Body]) -> list[ResourceIssue]:
+    """Expand the volume claims that are smaller than the StatefulSet's claim template.
+
+    Return warnings about claims that cannot be brought in line with the template.
+    """
+    size = template_size(body)
+    issues = [await expand(context, pvc, body["spec"][TEMPLATES][0]) for pvc in claims if capacity(pvc) < size]
     warnings = list(filter(None, issues))
     # One warning is enough: the claims of a StatefulSet usually fail for the same reason.
     return outdated_pending(claims, body["spec"][TEMPLATES][0]) or warnings[:1] or not_shrinkable(claims, size)
 
 
 async def expand(context: ReconcileContext, volume: Body, template: Body) -> ResourceIssue | None:
-    """Request the template's size for a smaller volume, and return a warning if that has failed or is overdue."""
+    """Ask Kubernetes to expand a volume claim to the size in the StatefulSet's claim `template`.
+
+    Return a warning if the expansion has failed or is taking too long.
+    """
     size = requested(template)
     if requested(volume) == size:
         return unfinished_expansion(volume, context.now())
@@ -86,11 +123,14 @@ async def expand(context: ReconcileContext, volume: Body, template: Body) -> Res
 
 
 def unfinished_expansion(volume: Body, now: datetime) -> ResourceIssue | None:
-    """Describe an expansion that the API server has accepted, unless it is recent and the driver reports no error."""
+    """Return a warning about a volume expansion that was requested but has not finished.
+
+    Return None if the request is recent and the storage driver reports no error.
+    """
     status, size = volume["status"], requested(volume)
-    conditions = {each["type"]: each for each in status.get("conditions", ()) if each["status"] == "True"}
+    conditions = {item["type"]: item for item in status.get("conditions", ()) if item["status"] == "True"}
     state = status.get("allocatedResourceStatuses", {}).get("storage", "")
-    errors = [each.get("message") or kind for kind, each in conditions.items() if kind.endswith("ResizeError")]
+    errors = [item.get("message") or kind for kind, item in conditions.items() if kind.endswith("ResizeError")]
     if errors or state.endswith(("Infeasible", "Failed")):
         return not_resizable(volume, size, f"correct what the storage driver reports ({'; '.join(errors) or state})")
     if is_recent(volume, now):
@@ -103,7 +143,7 @@ def unfinished_expansion(volume: Body, now: datetime) -> ResourceIssue | None:
 
 
 def is_recent(volume: Body, now: datetime) -> bool:
-    """Return whether the operator requested a claim's size within `EXPANSION_TIME`."""
+    """Return whether the operator asked to resize this volume claim less than `EXPANSION_TIME` ago."""
     try:
         return now - datetime.fromisoformat(volume["metadata"]["annotations"][REQUESTED_AT]) < EXPANSION_TIME
     except (KeyError, TypeError, ValueError):
@@ -111,14 +151,17 @@ def is_recent(volume: Body, now: datetime) -> bool:
 
 
 def outdated_pending(claims: Sequence[Body], template: Body) -> list[ResourceIssue]:
-    """Warn of claims that still wait for an empty volume of an earlier size or class. They cannot be edited."""
+    """Return a warning if Pending volume claims differ from the claim `template` in size or storage class.
+
+    A Pending claim cannot be edited, so the user has to delete it.
+    """
     wanted = template["spec"].get("storageClassName")
     names = ", ".join(
-        name_of(each)
-        for each in claims
-        if each.get("status", {}).get("phase") == "Pending"
-        and each["spec"].keys().isdisjoint({"dataSource", "dataSourceRef", "selector", "volumeName"})
-        and (requested(each) != requested(template) or wanted not in (None, each["spec"].get("storageClassName")))
+        name_of(pvc)
+        for pvc in claims
+        if pvc.get("status", {}).get("phase") == "Pending"
+        and pvc["spec"].keys().isdisjoint({"dataSource", "dataSourceRef", "selector", "volumeName"})
+        and (requested(pvc) != requested(template) or wanted not in (None, pvc["spec"].get("storageClassName")))
     )
     remedy = "if they are still Pending, delete them and then their pods"
     message = f"these claims wait for a volume of an earlier size or class: {names}; {remedy}"
@@ -126,7 +169,10 @@ def outdated_pending(claims: Sequence[Body], template: Body) -> list[ResourceIss
 
 
 def not_resizable(volume: Body, size: int, remedy: str) -> ResourceIssue:
-    """Describe a refused expansion. `remedy` is the alternative to undoing it."""
+    """Return a warning that a volume claim cannot be expanded to `size` bytes.
+
+    The message advises the user to set the size back, or to follow `remedy`.
+    """
     current = format_size(capacity(volume))
     return ResourceIssue(
         "StorageNotResizable",
@@ -136,7 +182,11 @@ def not_resizable(volume: Body, size: int, remedy: str) -> ResourceIssue:
 
 
 def not_shrinkable(claims: Sequence[Body], size: int) -> list[ResourceIssue]:
-    """Warn if every claim is larger than `size`. Some may be, after an expansion that succeeded in part was undone."""
+    """Return a warning if the user has requested a `size` that is smaller than all existing volumes.
+
+    There is no warning if only some volumes are larger. That is normal after a user has reverted an expansion that
+    succeeded for only some of them.
+    """
     smallest = min(claims, key=granted, default=None)
     if smallest is None or granted(smallest) <= size:
         return []
@@ -148,11 +198,11 @@ def not_shrinkable(claims: Sequence[Body], size: int) -> list[ResourceIssue]:
 def volume_settings(stateful_set: Body) -> list[tuple[int, str | None]]:
     """Return the size and storage class of each claim template."""
     templates = stateful_set["spec"].get(TEMPLATES, ())
-    return [(requested(each), each["spec"].get("storageClassName")) for each in templates]
+    return [(requested(item), item["spec"].get("storageClassName")) for item in templates]
 
 
 def template_size(stateful_set: Body) -> int:
-    """Return the bytes that each new pod of a StatefulSet claims."""
+    """Return the volume size in bytes that a StatefulSet's claim template requests."""
     return requested(stateful_set["spec"][TEMPLATES][0])
 
 
@@ -162,11 +212,14 @@ def requested(volume: Body) -> int:
 
 
 def capacity(volume: Body) -> int:
-    """Return the bytes of a claim's volume, or those that it requests if it has none yet."""
+    """Return the actual size of a PersistentVolumeClaim in bytes, or its requested size if it has no volume yet."""
     reported = volume.get("status", {}).get("capacity", {}).get("storage")
     return int(parse_quantity(reported)) if reported else requested(volume)
 
 
 def granted(volume: Body) -> int:
-    """Return the bytes that a claim has both requested and received. A driver may round up."""
+    """Return the smaller of a volume claim's requested size and actual size, in bytes.
+
+    The actual size can be the larger one, because a storage driver may round up.
+    """
     return min(requested(volume), capacity(volume))

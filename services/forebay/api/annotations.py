@@ -1,8 +1,14 @@
 """The annotations with which an administrator instructs the operator."""
 
 PAUSED = "forebay.dev/paused"
-"""With the value `true`, it suspends the reconciliation of a resource."""
+"""Annotation that suspends the reconciliation of a resource while its value is `true`."""
 BACKUP_NOW = "forebay.dev/backup-now"
-"""On a ScheduledBackup: every new value starts a backup."""
+"""Annotation that requests a backup from a ScheduledBackup. Each change to a new value starts one."""
 PURGE = "forebay.dev/purge"
-"""On a Spill: the UIDs of deleted services to purge now, separated by commas."""
+"""Annotation of a Spill with the UIDs of deleted services to purge now, separated by commas."""
+ARGO_CD_OPTIONS = {
+    "argocd.argoproj.io/sync-options": "Prune=false,Delete=false",
+    # Otherwise a retained claim would leave the application out of sync.
+    "argocd.argoproj.io/compare-options": "IgnoreExtraneous",
+}
+"""Annotations that keep Argo CD from deleting a PersistentVolumeClaim after its StatefulSet is gone."""

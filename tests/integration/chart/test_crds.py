@@ -11,6 +11,7 @@ pytestmark = pytest.mark.slow
 
 FILES = sorted((CHART / "files" / "crds").glob("*.yaml"))
 KEEP = "helm.sh/resource-policy"
+SYNC_OPTIONS = "argocd.argoproj.io/sync-options"
 
 
 @cache
@@ -33,9 +34,15 @@ def test_crds_have_the_helm_keep_policy_by_default():
     assert all(body["metadata"]["annotations"][KEEP] == "keep" for body in rendered_crds().values())
 
 
+def test_argo_cd_does_not_prune_the_crds_by_default():
+    options = {SYNC_OPTIONS: "Prune=false", "argocd.argoproj.io/compare-options": "IgnoreExtraneous"}
+    assert all(options.items() <= body["metadata"]["annotations"].items() for body in rendered_crds().values())
+
+
 @pytest.mark.long("renders all CRDs a second time")
 def test_crds_have_no_keep_policy_when_keep_is_false():
-    assert all(KEEP not in body["metadata"]["annotations"] for body in rendered_crds(keep=False).values())
+    for body in rendered_crds(keep=False).values():
+        assert body["metadata"]["annotations"].keys().isdisjoint({KEEP, SYNC_OPTIONS})
 
 
 def test_no_crds_are_rendered_when_disabled():

@@ -2,31 +2,17 @@
 
 import hashlib
 import tarfile
-from datetime import UTC, datetime
 from io import BytesIO
 
 import pytest
 
-from forebay.backup.archive import ArchiveWriter, BackupInfo
 from forebay.backup.errors import ArchiveError, BackupError, TargetExistsError
 from forebay.backup.reader import ArchiveReader
 from forebay.backup.restore import STAGING, restore
 from forebay.cli.backup.save import save_archive
 from forebay.cli.options import Output
+from support.backup.archives import FILES, archive
 from support.common.sync_recorder import recorded_syncs
-
-INFO = BackupInfo(
-    kind="Store", namespace="shop", name="main", created=datetime(2026, 1, 1, tzinfo=UTC), release="1", storage_size=1
-)
-FILES = [("a/b", b"message"), ("empty", b"")]
-
-
-def archive(files=FILES, inserted=b"", **info):
-    writer = ArchiveWriter(INFO.model_copy(update=info))
-    pieces = [*writer.begin(), *writer.directory("queue"), inserted]
-    for name, data in files:
-        pieces += writer.file(name, BytesIO(data), len(data))
-    return b"".join([*pieces, *writer.end()])
 
 
 def header(name, kind=tarfile.REGTYPE):

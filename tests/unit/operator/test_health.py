@@ -1,13 +1,18 @@
 import asyncio
+from unittest.mock import AsyncMock
 
 import aiohttp
 import pytest
+from kubernetes.aio.client import ApiClient, Configuration
+from kubernetes.aio.client.exceptions import ApiException
 from prometheus_client import CollectorRegistry, Counter
 from structlog.testing import capture_logs
 
 from forebay.runtime import AddressError, parse_address
 from forebay_operator import health
+from forebay_operator.errors import UnavailableError
 from forebay_operator.health import MAX_SILENCE_SECONDS, HealthServer, Heartbeat, warn_until_answered
+from forebay_operator.kube import KubeClient
 from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock
 from support.common.ports import free_port
@@ -72,13 +77,29 @@ async def test_health_server_reports_a_port_that_is_already_in_use(get, heartbea
         await second.stop()
 
 
-async def test_silence_is_logged_with_the_address_until_the_first_answer(monkeypatch):
+@pytest.mark.parametrize(
+    ("failure", "remedy"),
+    [
+        (None, "networkPolicy.apiServerPorts"),
+        (TimeoutError(), "networkPolicy.apiServerPorts"),
+        (ApiException(401), "refuses the operator's token"),
+        (ApiException(503), "overloaded"),
+    ],
+)
+async def test_cause_is_logged_with_the_address_until_the_first_answer(monkeypatch, failure, remedy):
     monkeypatch.setattr(health, "WARNING_SECONDS", 0.001)
+    monkeypatch.setattr("kubernetes.aio.dynamic.DynamicClient.request", AsyncMock(side_effect=failure))
     heartbeat = Heartbeat(FakeClock())
+    kube = KubeClient(ApiClient(Configuration(host="https://192.0.2.1:443")), heartbeat.beat)
+    if failure:
+        with pytest.raises(UnavailableError):
+            await kube.call("GET", "/version")
+    await kube.close()
     with capture_logs() as logs:
-        warning = asyncio.create_task(warn_until_answered(heartbeat, "https://192.0.2.1:443"))
+        warning = asyncio.create_task(warn_until_answered(heartbeat, kube))
         await eventually(lambda: len(logs) > 1)
         heartbeat.beat()
         await warning
     assert logs[0]["address"] == "https://192.0.2.1:443"
-    assert "networkPolicy.apiServerPorts" in logs[0]["remedy"]
+    assert remedy in logs[0]["remedy"]
+    assert ("NetworkPolicy" in logs[0]["remedy"]) == ("networkPolicy" in remedy)

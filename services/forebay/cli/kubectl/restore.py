@@ -9,6 +9,7 @@ from pathlib import Path
 import yaml
 
 from forebay.api import read_files
+from forebay.api.annotations import ARGO_CD_OPTIONS
 from forebay.api.pods.builder import build_pod
 from forebay.api.pods.container import ContainerSpec, claim_volume
 from forebay.api.pods.defaults import default_base
@@ -27,36 +28,46 @@ from forebay.cli.terminal import echo
 
 DATA = "/var/lib/forebay"
 RESOURCES = {"requests": {"cpu": "100m", "memory": "256Mi"}, "limits": {"memory": "256Mi"}}
-"""For users who cannot read the chart's values. A quota refuses a pod that states none."""
+"""Default CPU and memory settings of the pod that restores a backup.
+
+They are used if the user cannot read the Helm chart's values. The pod needs some settings, because a ResourceQuota
+rejects a pod that has none.
+"""
 MAX_SECONDS = 24 * 3600
 
 
 @dataclass(frozen=True)
 class RestoreTarget:
-    """A service that does not exist yet, with the names that the operator will give its objects."""
+    """The service that a backup is restored for, which does not exist yet.
+
+    It provides the names that the operator will give to its Kubernetes objects.
+    """
 
     kind: str
     name: str
 
     @property
     def stateful_set(self) -> str:
-        """The name of its StatefulSet and of its Lease."""
+        """The name of the service's StatefulSet and of its Lease."""
         return f"{self.name}-{self.kind.lower()}"
 
     @property
     def claim(self) -> str:
-        """The claim of the first pod. Mirrors copy their data from that pod."""
+        """The name of the first pod's volume claim. Mirrors copy their data from that pod."""
         return f"data-{self.stateful_set}-0"
 
     @property
     def pod(self) -> str:
-        """The temporary pod."""
+        """The name of the temporary pod that runs the restore."""
         return f"{self.stateful_set}-restore"
 
 
 @dataclass(frozen=True)
 class RestoreOptions:
-    """Overrides from the command line. An empty one is taken from the manifests, the backup or the operator."""
+    """The command-line options of `kubectl forebay restore`.
+
+    The value of an empty option is taken from the manifests, the backup or the operator's settings.
+    """
 
     name: str
     size: str
@@ -66,7 +77,10 @@ class RestoreOptions:
 
 
 def restore_volume(kubectl: Kubectl, file: Path, options: RestoreOptions, output: Output) -> None:
-    """Verify a backup, then create a claim and fill it. Raises `CliError`, `ArchiveError` or `OSError`."""
+    """Verify a backup file, create a PersistentVolumeClaim, and restore the backup onto its volume.
+
+    Raises `CliError`, `ArchiveError` or `OSError`.
+    """
     if not file.is_file():
         raise InputError(f"{file} is not a regular file", "Specify a backup file: it is read twice.")
     if "/" in options.name:
@@ -102,9 +116,9 @@ def _service_spec(paths: Sequence[Path], target: RestoreTarget, namespace: str) 
     if not paths:
         return None
     specs = {
-        each.metadata.namespace: each.spec
-        for each in read_files(paths, partial=True, teams=True).resources
-        if isinstance(each, Store | Outfeed) and (each.kind, each.metadata.name) == (target.kind, target.name)
+        item.metadata.namespace: item.spec
+        for item in read_files(paths, partial=True, teams=True).resources
+        if isinstance(item, Store | Outfeed) and (item.kind, item.metadata.name) == (target.kind, target.name)
     }
     if not specs:
         raise InputError(f"the manifests have no {target.kind} {target.name}", "Correct --filename or --name.")
@@ -128,7 +142,10 @@ def _claim_size(text: str, needed: int) -> int:
 
 
 def _check_unused(kubectl: Kubectl, target: RestoreTarget) -> None:
-    """Refuse to overwrite data. An old mirror's volume or Lease counts too: that mirror could become primary."""
+    """Raise `CliError` if the service to restore, one of its volume claims, or its Lease already exists.
+
+    Leftovers of an old mirror count too, because that mirror could become the primary.
+    """
     claims = re.compile(rf"data-{target.stateful_set}-\d+")
     found = [
         *kubectl.items(PLURALS[target.kind], target.name),
@@ -143,7 +160,10 @@ def _check_unused(kubectl: Kubectl, target: RestoreTarget) -> None:
 
 
 def _settings(kubectl: Kubectl, namespace: str, image: str) -> Body:
-    """Return the settings of the operator that manages a namespace, with `image` overriding its image."""
+    """Return the settings of the Forebay operator that manages a namespace.
+
+    If `image` is not empty, it replaces the container image in those settings.
+    """
     try:
         maps = kubectl.items("configmaps", "--all-namespaces", f"--selector={NAME}=forebay-operator")
     except ForbiddenError as error:
@@ -153,7 +173,7 @@ def _settings(kubectl: Kubectl, namespace: str, image: str) -> Body:
         maps = []
     candidates = (yaml.safe_load(body.get("data", {}).get("settings.yaml", "")) or {} for body in maps)
     found: list[Body] = [
-        each for each in candidates if each.get("allNamespaces") or namespace in each.get("namespaces", ())
+        entry for entry in candidates if entry.get("allNamespaces") or namespace in entry.get("namespaces", ())
     ]
     settings = found[0] if len(found) == 1 else {}
     if image:
@@ -183,18 +203,23 @@ def _fill(kubectl: Kubectl, target: RestoreTarget, pod: Body, file: Path, namesp
 
 
 def restore_claim(target: RestoreTarget, size: int, storage_class: str) -> Body:
-    """Build the claim as the StatefulSet would. An empty `storage_class` selects the cluster's default."""
+    """Build the PersistentVolumeClaim to restore into, as the service's StatefulSet would create it.
+
+    An empty `storage_class` selects the cluster's default.
+    """
     spec: Body = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": str(size)}}}
     if storage_class:
         spec["storageClassName"] = storage_class
-    metadata = {"name": target.claim, "labels": {NAME: target.kind.lower(), INSTANCE: target.name, **PART_OF}}
+    labels = {NAME: target.kind.lower(), INSTANCE: target.name, **PART_OF}
+    metadata = {"name": target.claim, "labels": labels, "annotations": ARGO_CD_OPTIONS}
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": metadata, "spec": spec}
 
 
 def restore_pod(target: RestoreTarget, settings: Body, options: PodOptions | None = None) -> Body:
-    """Build an idle pod with the claim mounted.
+    """Build the temporary pod in which a restore runs. It mounts the new volume claim and sleeps.
 
-    It is placed like the service's pods, because its node decides where a local or zonal volume is created.
+    The pod has the same scheduling settings as the service's pods. This matters because a local or zonal volume is
+    created where this pod runs.
     """
     image = settings["image"]
     service = settings.get("service", {})
@@ -206,6 +231,6 @@ def restore_pod(target: RestoreTarget, settings: Body, options: PodOptions | Non
         volumes=(claim_volume("data", DATA, target.claim),),
         resources=service.get("resources", RESOURCES),
     )
-    # It calls no server, and the CA may be among the manifests that are applied afterwards.
+    # The pod calls no server and so needs no CA, which may be among the manifests that are applied afterwards.
     pod = build_pod(base, (options or PodOptions()).model_copy(update={"ca_from": None}), container)
     return as_temporary(target.pod, pod)

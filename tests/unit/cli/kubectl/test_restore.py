@@ -11,7 +11,7 @@ from forebay.cli.kubectl.errors import ForbiddenError
 from forebay.cli.kubectl.restore import RestoreOptions, restore_volume
 from forebay.cli.kubectl.service_connection import primary_pod
 from forebay.cli.options import Output
-from unit.backup.test_restore import archive
+from support.backup.archives import archive
 from unit.cli.kubectl.api_objects import condition, resource
 
 SETTINGS = {
@@ -67,6 +67,12 @@ def test_restore_uses_the_storage_class_and_node_selector_of_the_operator(kubect
     claim, pod = (body["spec"] for body in kubectl.created)
     assert (claim["storageClassName"], claim["resources"]["requests"]) == ("fast", {"storage": "2000000000"})
     assert (pod["nodeSelector"], kubectl.deleted) == ({"zone": "a"}, ["pod"])
+
+
+def test_argo_cd_does_not_prune_the_restored_claim_before_its_service_exists(kubectl, restore):
+    restore()
+    annotations = kubectl.created[0]["metadata"]["annotations"]
+    assert annotations["argocd.argoproj.io/sync-options"] == "Prune=false,Delete=false"
 
 
 def test_restore_pod_uses_the_security_context_from_the_chart(kubectl, restore):

@@ -2,29 +2,13 @@
 
 import pytest
 
-from forebay.api.v1alpha1 import StorePolicy
 from forebay.pb.store.v1 import store_pb2 as pb
-from forebay.store.policies.matching import Policy
-from forebay.store.policies.policy_set import PolicySet
 from support.common.fake_clock import FakeClock
 from support.common.power_loss import PowerLossDisk
 from support.store.hub import CONFIRMED, REFUSED, HubHarness, queue
+from support.store.policies import policies
 
 BODIES = [b"1", b"2", b"3"]
-
-
-def policies(*specs):
-    common = {"storeRef": {"name": "main"}, "pattern": ".*", "applyTo": "Queues"}
-    documents = (
-        {
-            "apiVersion": "forebay.dev/v1alpha1",
-            "kind": "StorePolicy",
-            "metadata": {"name": f"p{at}"},
-            "spec": common | spec,
-        }
-        for at, spec in enumerate(specs)
-    )
-    return PolicySet(Policy.of(StorePolicy.model_validate(each)) for each in documents)
 
 
 def governed(*specs, **own):
