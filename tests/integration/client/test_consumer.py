@@ -190,6 +190,20 @@ async def test_buffered_messages_are_delivered_once_after_a_lost_connection(stor
     assert (orders.interruptions, caplog.text.count("messages may have been missed")) == (no_ack, no_ack)
 
 
+@pytest.mark.quick
+async def test_program_can_reset_the_count_of_interruptions(store, scripted):
+    scripted.queue.extend(bodies(1))
+    async with store.consume("orders", no_ack=True, settings=QUICK) as orders:
+        await take(orders, 1)
+        scripted.error = UnavailableError("gone")
+        scripted.cut.set()
+        await eventually(lambda: orders.interruptions == 1)
+
+        orders.interruptions = 0
+
+        assert orders.interruptions == 0
+
+
 async def test_slow_consumer_keeps_receiving_after_a_lost_connection(store, scripted):
     scripted.queue.extend(bodies(5))
     async with store.consume("orders", prefetch=1, settings=QUICK) as orders:
@@ -200,7 +214,7 @@ async def test_slow_consumer_keeps_receiving_after_a_lost_connection(store, scri
         await eventually(lambda: len(scripted.starts) == 2)
         # The buffer is not empty until the new stream has used all its credit.
         for _ in range(2):
-            await eventually(lambda: orders._ready)
+            await eventually(lambda: orders._deliveries)
             (await anext(deliveries)).ack()
         assert (await asyncio.wait_for(anext(deliveries), 60)).body == b"2"
 
@@ -257,7 +271,7 @@ async def test_consumer_retries_until_the_store_starts(scripted):
     scripted.queue.extend(bodies(1))
     async with Store.connect(f"127.0.0.1:{port}") as store, store.consume("orders", settings=QUICK) as orders:
         waiting = asyncio.ensure_future(take(orders, 1))
-        await eventually(lambda: orders._retrying.failures > 1)
+        await eventually(lambda: orders._stream._retrying.failures > 1)
         async with serving(scripted, f"127.0.0.1:{port}"):
             await waiting
 

@@ -12,6 +12,7 @@ from forebay.client.sync import SyncStore
 from forebay.runtime import UnauthenticatedError
 from forebay.runtime.ending import UNFINISHED
 from integration.client.scripted_store import ScriptedStore, serving
+from support.client.fake_store import FakeStore
 from support.common.eventually import eventually
 
 pytestmark = pytest.mark.quick
@@ -154,3 +155,13 @@ async def test_unread_messages_are_logged_if_they_do_not_return(address, scripte
     async with Store.connect(address) as store, store.consume("jobs", no_ack=no_ack) as consumer:
         await anext(aiter(consumer))
     assert unfinished(caplog) == logged
+
+
+async def test_closing_a_consumer_ends_the_read_of_another_task():
+    async with FakeStore().serving() as port, Store.connect(f"127.0.0.1:{port}") as store:
+        async with store.consume("jobs") as jobs:
+            await jobs.read()
+            reading = asyncio.create_task(jobs.read())
+            await asyncio.sleep(0)
+        with pytest.raises(ClosedError):
+            await asyncio.wait_for(reading, 10)

@@ -13,7 +13,7 @@ _SHOVEL_HEADERS = frozenset({ADDRESS_HEADER, HOPS_HEADER, REASON_HEADER, SHOVEL_
 
 
 def is_dead_letter(message: pb.Message) -> bool:
-    """Return whether a queue or a Shovel has recorded where a message was going."""
+    """Return whether a message has been dead-lettered, by a Store queue or by a Shovel."""
     return bool(message.deaths) or ADDRESS_HEADER in message.headers
 
 
@@ -25,10 +25,12 @@ def replayed_message(
     all_queues: bool = False,
     chosen_host: str = DEFAULT_HOST,
 ) -> pb.Message:
-    """Return the copy of a message from the queue `source`, with its durability, properties and virtual host.
+    """Return a copy of a message from the queue `source`, ready to be published again.
 
-    Without a target, it has its former exchange and routing keys. It then goes only to the queue that it came from,
-    unless `all_queues` is set. `chosen_host` is the `virtual_host` of the client that has read it and will publish it.
+    The copy keeps the message's durability, properties and virtual host. If `target` is empty, the copy has the
+    message's former exchange and routing keys. A queue's dead letter then goes only to that queue, unless `all_queues`
+    is set. A Shovel's dead letter goes to `amq.topic` instead. `chosen_host` is the `virtual_host` of the client that
+    has read the message and will publish the copy.
     """
     message = original_message(letter, "")
     message.ClearField("only_queue")
@@ -56,8 +58,11 @@ def replayed_message(
 
 
 def check_routable(message: pb.Message, consumer: Consumer) -> None:
-    """Raise `UnimplementedError` if the Store that has delivered to `consumer` would ignore `only_queue`."""
-    is_old = consumer._requeue_mode == pb.REQUEUE_MODE_UNSPECIFIED  # Release 0.5.0 added both fields.
+    """Check that the Store can replay a dead letter to just the queue in `message.only_queue`.
+
+    Raises `UnimplementedError` if the Store is older than 0.5.0, and could route the message to other queues too.
+    """
+    is_old = consumer._stream.requeue_mode == pb.REQUEUE_MODE_UNSPECIFIED  # Release 0.5.0 added both fields.
     if not (is_old and message.only_queue):
         return
     queue = split(message.only_queue)[1]
@@ -71,7 +76,10 @@ def check_routable(message: pb.Message, consumer: Consumer) -> None:
 
 
 def _state_default_host(message: pb.Message) -> None:
-    """Name the default virtual host explicitly, or the Store would put the names into the chosen one."""
+    """Prefix the message's exchange and queue names with the default virtual host, if they name no host.
+
+    Otherwise, the Store would look them up in the virtual host that the client has selected.
+    """
     if SEPARATOR not in exchange_of(message):
         message.exchange = f"{DEFAULT_HOST}{SEPARATOR}{exchange_of(message)}"
     if message.only_queue and SEPARATOR not in message.only_queue:

@@ -1,4 +1,4 @@
-"""Request and reply: receives the replies to a client's requests, and sends those of a responder."""
+"""Implements the request/reply pattern for a Store client: receiving replies, and sending them."""
 
 import asyncio
 from collections.abc import Callable
@@ -17,15 +17,24 @@ from forebay.util.reply_queues import DIRECT_REPLY_TO, reply_queue_name
 
 KEY_BYTES = 32
 RECONNECT_SECONDS = 5.0
-"""Time after a responder has connected in which requesters may still be reconnecting, as after a restart."""
+"""Seconds after connecting during which a responder retries a reply whose reply queue does not exist.
+
+After a restart of the Store, the requester may not have reconnected and recreated that queue yet.
+"""
 RETRY_SECONDS = 0.2
 
 
 class Requester:
-    """The reply queue of one client in one virtual host. It keeps its name when the consumer reconnects."""
+    """Sends a client's requests in one virtual host, and receives their replies from a private reply queue.
+
+    The queue keeps its name after a reconnect.
+    """
 
     def __init__(self, queue: str, consume: Callable[[pb.ConsumeStart], Consumer]) -> None:
-        """Start to receive, on the running loop. `queue` is the name of `DIRECT_REPLY_TO` in the virtual host."""
+        """Start consuming this client's reply queue on the running event loop.
+
+        `queue` is the name of the direct reply-to queue, `amq.rabbitmq.reply-to`, qualified with the virtual host.
+        """
         key = token_bytes(KEY_BYTES)
         self._queue = reply_queue_name(key)
         start = pb.ConsumeStart(queue=queue, no_ack=True, reply_key=key)
@@ -35,18 +44,21 @@ class Requester:
         self._receiving = asyncio.get_running_loop().create_task(self._receive(), name="replies")
 
     def is_usable(self) -> bool:
-        """Return whether it is running on the caller's event loop."""
+        """Return whether this object is still receiving replies, and does so on the caller's event loop."""
         return not self._receiving.done() and self._receiving.get_loop() is asyncio.get_running_loop()
 
     async def close(self) -> None:
-        """Fail the waiting requests, and end the stream."""
+        """Stop consuming the reply queue, and fail the requests that are still waiting for a reply."""
         self._receiving.cancel()
         await asyncio.wait([self._receiving])
 
     async def request(
         self, message: pb.Message, seconds: float, publisher: Callable[[], Publisher], problem: Callable[[], str]
     ) -> Delivery:
-        """Publish a message, and return its reply. `problem` says why the client is waiting, if that is known."""
+        """Publish a request message, and wait up to `seconds` for its reply.
+
+        `problem` returns why the client is waiting, if that is known, for the timeout error.
+        """
         loop = asyncio.get_running_loop()
         deadline = loop.time() + seconds
         message.reply_to = self._queue
@@ -72,8 +84,8 @@ class Requester:
     async def _wait_for_queue(
         self, reply: asyncio.Future[Delivery | None], seconds: float, problem: Callable[[], str]
     ) -> None:
-        """Wait until the reply queue exists. An earlier reply would be dropped."""
-        connection = self._consumer._connected
+        """Wait until the client's reply queue exists, because a reply that arrived before that would be dropped."""
+        connection = self._consumer._stream.connected
         if connection.is_set():
             return
         connected = asyncio.ensure_future(connection.wait())
@@ -105,12 +117,18 @@ class Requester:
 
 
 def _names_pseudo_queue(error: Exception) -> bool:
-    """Return whether a store has taken `DIRECT_REPLY_TO` for the name of a queue, as earlier releases do."""
+    """Return whether an error shows that the Store does not support direct reply-to.
+
+    An older Store treats the special name `amq.rabbitmq.reply-to` as an ordinary queue, and names it in its error.
+    """
     return DIRECT_REPLY_TO in str(error) and f"{DIRECT_REPLY_TO}." not in str(error)
 
 
 async def send_reply(publisher: Callable[[], Publisher], message: pb.Message) -> bool:
-    """Publish a reply, and return whether its requester is still there. Raises like `Publisher.publish`."""
+    """Publish a reply, and return False if the requester is no longer there to receive it.
+
+    Otherwise return True. Raises the other errors of `Publisher.publish`.
+    """
     while True:
         current = publisher()
         try:

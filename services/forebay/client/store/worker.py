@@ -1,12 +1,12 @@
-"""Runs a handler on the messages of a queue, and settles them according to its outcome.
+"""Runs a handler on each message of a queue, and then acks, requeues or rejects the message.
 
-- The handler returns. Its replies are sent first, so that an acknowledged request has been answered.
-- The handler raises, or its reply is denied. The job is requeued, since a retry may succeed. If it keeps failing and
-  the Store would deliver it again at once, the worker pauses first.
-- Its reply is invalid. The job is rejected, because a retry would fail in the same way.
-- The handler calls `sys.exit`. The job is requeued, and the worker ends after its other jobs.
-- The worker is cancelled, or its `shutdown_timeout` ends. Running jobs return to the queue, even if a handler swallows
-  its cancellation, because it may not have done its work.
+- If the handler returns, its replies are sent before the ack, so that an acknowledged request has been answered.
+- If the handler raises, or permission to send its reply is denied, the message is requeued, since a retry may succeed.
+  If it keeps failing and the Store would redeliver it at once, the worker pauses first.
+- If the reply is invalid, the message is rejected, because a retry would fail in the same way.
+- If the handler calls `sys.exit`, the message is requeued, and the worker ends after its other running handlers.
+- If the worker is cancelled or its `shutdown_timeout` passes, the messages in progress return to the queue. This
+  applies even if a handler suppresses its cancellation, because it may not have done its work.
 """
 
 import asyncio
@@ -32,13 +32,16 @@ from forebay.util.cancellation import without_repeated_cancellation
 from forebay.util.library_log import LibraryLogger
 
 Handler = Callable[[Delivery], object]
-"""A plain or async function that processes one delivery."""
+"""A function, async or not, that a worker calls to process one delivery."""
 
 QUICK_RETRIES = 10
 SLOW_RETRY_SECONDS = 1.0
-"""In strict order: pause before requeuing a message that has failed more often than `QUICK_RETRIES`."""
+"""Seconds that a worker pauses before it requeues a message that keeps failing.
+
+The pause applies after `QUICK_RETRIES` earlier deliveries, unless the Store itself delays the redelivery.
+"""
 SETTLE_SECONDS = 30.0
-"""Time for which a stopping worker tries to deliver its last results. It covers a failover."""
+"""Seconds for which a stopping worker tries to send its last acknowledgements. This is enough for a failover."""
 
 log = LibraryLogger(__name__)
 
@@ -48,12 +51,15 @@ class ForcedExit(SystemExit):
 
 
 class Worker:
-    """Runs a handler on a queue. Create it with `Store.worker`.
+    """Calls a handler on each message of a queue. Create it with `Store.worker`.
 
-    A message is acknowledged when the handler returns, and requeued when it raises, unless the handler has settled it.
-    A failed job waits for a growing delay while later ones proceed, unless the order is strict. A job outlasts
-    a broken connection: the store reserves its message while the worker reconnects, so the handler does not run again.
-    `async with` runs the worker in the background, and stops it gracefully on exit.
+    A message is acknowledged when the handler returns, and requeued when it raises, unless the handler has acked,
+    requeued or rejected it itself. A failed message is retried after a growing delay, while later messages proceed,
+    unless the queue's settings say otherwise. With `strict_order`, it is retried first instead.
+
+    If the connection breaks, running handlers continue. The Store reserves their messages for a few seconds, so they
+    are not handled twice if the worker reconnects in time. `async with` runs the worker in the background, and stops it
+    gracefully on exit.
     """
 
     def __init__(
@@ -65,7 +71,11 @@ class Worker:
         *,
         send_reply: Callable[[pb.Message], Awaitable[object]] | None = None,
     ) -> None:
-        """Take ownership of a consumer that has not been started. Without `send_reply`, handlers cannot reply."""
+        """Create a worker that calls `handler` for each message of `consumer`.
+
+        The consumer must not be started yet, because the worker starts and closes it. Handlers can reply to requests
+        only if `send_reply` is given.
+        """
         if not callable(handler) or inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
             raise TypeError(f"handler is {handler!r}: use a plain or async function that takes a delivery")
         self._consumer = consumer
@@ -75,27 +85,42 @@ class Worker:
         self._shutdown_timeout = shutdown_timeout
         self._send_reply = send_reply
         self._inbox: Inbox
-        """Carries the settlements and the outcomes of plain handlers."""
+        """Passes acks, requeues, rejections and results from the threads of non-async handlers to the event loop."""
         self._jobs: set[asyncio.Task[None]] = set()
         self._outlasted: set[asyncio.Task[None]] = set()
-        """Jobs whose slots stay closed after they have ended."""
+        """The handler tasks that were running when the program began to exit.
+
+        They keep counting against the concurrency limit after they finish, so that no new handlers start in their
+        place.
+        """
         self._wakeup = asyncio.Event()
         """Set when a job ends, or the worker is stopped or resumed."""
         self._stopped = False
         self._is_suspended = False
         self._exit: BaseException | None = None
-        """A `SystemExit` or the like from a handler."""
+        """An exception such as `SystemExit` that a handler has raised to end the program.
+
+        The worker raises it again.
+        """
         self._loop: asyncio.AbstractEventLoop | None = None
         self._running: asyncio.Task[object] | None = None
         self._earlier_cancellations = 0
-        """Before Python 3.13, a `TaskGroup` that fails leaves a cancellation request on its task."""
+        """The value of `Task.cancelling()` when the worker started.
+
+        Only cancellations beyond it are meant for the worker.
+
+        It can be above 0 because, before Python 3.13, a failing `TaskGroup` leaves a cancellation request on its task.
+        """
         self._ended = False
         self._end_signal = EndSignal()
         self._background: asyncio.Task[None]
 
     @property
     def ended(self) -> asyncio.Future[None]:
-        """Completes when the worker has ended, with its error if it has failed. A health check tests `done()`."""
+        """A future that completes when the worker has ended, and has the worker's error if it failed.
+
+        A health check can call its `done()` to see whether the worker has stopped.
+        """
         return self._end_signal.future()
 
     async def __aenter__(self) -> Self:
@@ -157,13 +182,20 @@ class Worker:
         return len(self._jobs)
 
     async def _outlast_jobs(self, seconds: float) -> None:
-        """Wait for the running jobs, and start none in their place. The free slots go on serving."""
+        """Wait up to `seconds` for the handlers that are running now.
+
+        When one of them ends, its concurrency slot stays empty. Slots that were free at the time of this call keep
+        taking new messages.
+        """
         self._outlasted = set(self._jobs)
         if self._jobs:
             await asyncio.wait(self._outlasted, timeout=seconds)
 
     async def _suspend(self, seconds: float) -> None:
-        """Start no job, and wait for the running ones. Until `_resume`, ignore what plain handlers do after that."""
+        """Stop starting message handlers, and wait up to `seconds` for the running ones.
+
+        Handlers in threads may finish after that wait. Their results are queued until `_resume` is called.
+        """
         self._is_suspended = True
         try:
             if self._jobs:
@@ -180,7 +212,7 @@ class Worker:
         self._wakeup.set()
 
     async def _abandon(self) -> None:
-        """Give up the running jobs, so that no later outcome of their handlers counts."""
+        """Cancel the running handlers' tasks and wait for them. Any results that they still produce are ignored."""
         self._ended = True
         for job in self._jobs:
             job.cancel()
@@ -188,7 +220,11 @@ class Worker:
 
     @property
     def _abandoned(self) -> bool:
-        """Whether the running jobs are given up, so that closing the consumer requeues them."""
+        """Whether the worker has ended or was cancelled.
+
+        The results of handlers that are still running are then ignored. Their messages are requeued when the consumer
+        closes.
+        """
         return self._ended or bool(self._running and self._running.cancelling() > self._earlier_cancellations)
 
     async def _run_logged(self) -> None:
@@ -204,7 +240,7 @@ class Worker:
             if self._is_suspended:
                 await self._wait_while(lambda: self._is_suspended)
                 if self._stopped:
-                    self._consumer._make_ready(delivery)  # It returns to the queue like the others in the buffer.
+                    self._consumer._deliveries.append(delivery)  # It returns to the queue like the others there.
                     return
             job = asyncio.ensure_future(self._run_job(delivery))
             self._jobs.add(job)
@@ -227,7 +263,7 @@ class Worker:
         self._wakeup.set()
 
     async def _work(self) -> None:
-        """Run jobs until the worker stops or fails, and then wait for those in hand."""
+        """Run jobs until the worker stops or fails, and then wait for those that are still running."""
         try:
             await self._dispatch()
         except ForcedExit:
@@ -291,9 +327,9 @@ class Worker:
             await asyncio.sleep(0)  # The settlements are a callback on the loop, which must run before `close`.
 
     async def _handle(self, series: JobSeries) -> None:
-        """Run the handler, and send its replies."""
+        """Run the application's handler on the messages of `series`, and publish the replies that it has made."""
         if self._threads:
-            if self._consumer._ready and self._consumer._start.prefetch > self._concurrency:
+            if self._consumer._deliveries and self._consumer._start.prefetch > self._concurrency:
                 series.open()
             try:
                 result = await self._threads.run(series.run, self._inbox)
@@ -316,8 +352,8 @@ class Worker:
                     job.reject()
 
     async def _pace_retry(self, job: Delivery) -> None:
-        """Pause before a job is requeued if it keeps failing, and the store would deliver it again at once."""
-        is_delayed = self._consumer._requeue_mode == pb.REQUEUE_MODE_DELAYED
+        """Sleep before requeuing a message that keeps failing, unless the Store itself delays the redelivery."""
+        is_delayed = self._consumer._stream.requeue_mode == pb.REQUEUE_MODE_DELAYED
         if job.deliveries >= QUICK_RETRIES and not (is_delayed or job.settled):
             await asyncio.sleep(SLOW_RETRY_SECONDS)
 

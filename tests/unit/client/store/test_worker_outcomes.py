@@ -2,6 +2,7 @@
 
 import asyncio
 from contextlib import nullcontext, suppress
+from types import SimpleNamespace
 
 import pytest
 
@@ -19,9 +20,9 @@ class OneMessage:
     """A fake consumer that delivers one message, and records what is settled until it is closed."""
 
     def __init__(self, deliveries=0, mode=pb.REQUEUE_MODE_UNSPECIFIED):
-        self._requeue_mode = mode
-        self._ready = ()
-        self._deliveries = deliveries
+        self._stream = SimpleNamespace(requeue_mode=mode)
+        self._deliveries = ()
+        self._earlier_deliveries = deliveries
         self._buffer = SettlementBuffer(100, *[lambda *_: None] * 3)
         self._stopped = asyncio.Event()
         self.settled = None
@@ -34,7 +35,7 @@ class OneMessage:
         self.settled = [(each.disposition, each.delay_ms) for each in request.settlements]
 
     async def __aiter__(self):
-        yield Delivery(pb.Delivery(number=1, deliveries=self._deliveries), self._buffer)
+        yield Delivery(pb.Delivery(number=1, deliveries=self._earlier_deliveries), self._buffer)
         await self._stopped.wait()
 
     def stop(self):

@@ -155,3 +155,13 @@ def test_consumers_that_leave_without_a_delivery_are_not_retained():
         consumers.remove(*joined(consumers, str(number)))
     assert len(consumers._heap) <= 3
     assert consumers.next() is staying
+
+
+def test_successor_of_a_single_active_consumer_is_chosen_without_looking_at_later_ones():
+    consumers = ConsumerSet(single=True)
+    first, second, third = joined(consumers, "a", "b", "c")
+    del third.priority  # A search through all consumers would fail.
+
+    consumers.remove(first)
+
+    assert second.active

@@ -1,11 +1,15 @@
-"""A queue's consumers: credit, prefetch, exclusive access, and the choice of who receives the next batch.
+"""Tracks a queue's consumers, and chooses which of them receives the next batch of messages.
 
-Among the consumers that have capacity, the highest priority is served first. Within a priority:
+It enforces credit, prefetch limits and exclusive access. Among the consumers that can take more messages, those with
+the highest priority are served first. Among those with equal priority:
 
-- Normally, it is the one that has waited longest, so that they take turns.
-- With an ordering key, it is the one with the lowest load, because a key would wait inside a busy consumer.
+- Normally, the consumer that has waited longest is served, so that consumers take turns.
+- In a queue with an ordering key, the consumer with the fewest unsettled deliveries is served, but one that is
+  unusually slow with a message is moved behind the others. A message in a busy consumer's buffer would hold up all
+  later messages with its key.
 
-A single active consumer that is preempted first settles what it holds, so that its successor cannot overtake it.
+If a single active consumer is replaced by one with a higher priority, it first settles its deliveries. Its successor
+therefore cannot process later messages before them.
 """
 
 import heapq
@@ -30,24 +34,41 @@ if TYPE_CHECKING:
 MAX_BATCH_MESSAGES = 200
 """Maximum number of messages that a consumer receives before the next one is served."""
 MAX_BATCH_BYTES = 256 * 1024
-"""Maximum size of such a batch. A larger message is sent alone."""
+"""Maximum size in bytes of one batch of deliveries. A larger message is sent alone."""
 SOLE_CONSUMER_TURNS = 4
-"""Number of such batches that are sent as one if no other consumer is active."""
+"""Factor by which the maximum size of a delivery batch is raised for a queue's only active consumer."""
 MAX_OUTSTANDING = 65_535
 """Upper limit on a consumer's unsettled deliveries."""
 SENDING_SECONDS = 1.0
-"""Time for which a consumer keeps its claim on further messages while its batch is being sent."""
+"""Seconds for which the queue expects a consumer to ask for more messages after it was given a batch.
+
+During this time, the consumer's free capacity still counts as demand.
+"""
 LOAD_WEIGHT = 1 << 40
-"""Makes one unsettled delivery count for more than any time of waiting; see `ConsumerSet.share_keys`."""
+"""Factor for a consumer's unsettled deliveries in the sort key that decides who is served next.
+
+It is so large that the less loaded consumer always comes first, however long another has waited. It applies only to
+queues with an ordering key.
+"""
 LATE_LOAD = 1 << 32
-"""Puts a consumer whose job is unusually long behind all others."""
+"""Number added to a consumer's count of unsettled deliveries if it is unusually slow with a message.
+
+A queue with an ordering key serves the consumer with the lowest count first, so the slow one comes last.
+"""
 
 Settlement = tuple[range, int, int] | tuple[range, int, int, bool]
-"""Delivery numbers, their `Disposition`, and a requeue's delay in milliseconds and `already_counted`."""
+"""A consumer's acknowledgement, rejection or requeue of a range of deliveries.
+
+The items are the delivery numbers, the `Disposition`, and the requeue delay in milliseconds. An optional fourth item,
+`already_counted`, says that a requeue must not count as another failed attempt.
+"""
 
 
 class Consumer:
-    """Server-side state of a consumer. It receives nothing more until its assigned `batch` has been sent."""
+    """The Store's state for one consumer of a queue.
+
+    The queue puts the consumer's next messages in `batch`, and gives it no more until the connection has sent those.
+    """
 
     # With this many attributes, Python would give each instance a dictionary of 1.5 KB.
     __slots__ = (
@@ -107,7 +128,11 @@ class Consumer:
         shared: SharedPrefetch | None = None,
         whole_prefetch: bool = False,
     ) -> None:
-        """`peer` identifies the client for display. The other arguments are as in ConsumeStart."""
+        """Create the state of a new consumer.
+
+        `peer` identifies the client for display. Options such as `credit`, `prefetch` and `no_ack` mean the same as in
+        the API message ConsumeStart.
+        """
         self.name = name
         self.peer = self.connection = peer
         self.credit = credit
@@ -118,49 +143,77 @@ class Consumer:
         self.priority = priority
         self.receive_limit = receive_limit(max_response_bytes)
         self.wake = wake
-        """Called when there is something to send to the consumer."""
+        """Callback that is called when there is something to send to the consumer."""
         self.send_now = send_now
-        """Tries to send `batch`, given its size. Returns True if it did so, and could send the next one too."""
+        """Callback that tries to send the consumer's `batch` synchronously. It takes the batch's size in bytes.
+
+        It returns True if the batch was sent and the connection can take another one.
+        """
         self.immediate = False  # Whether `send_now` may be called.
         self.active = False
-        """False while another consumer is the single active consumer."""
+        """Whether the consumer may receive messages. It may not while another is the single active consumer."""
         self.turns = 1  # Factor by which its batches may exceed the maximum.
         self.outstanding = OutstandingDeliveries(shared)
         self.batch: list[Run] = []
         self.batch_first = 0  # Delivery number of the first message in `batch`.
         self.is_batch_pending = False
-        """Whether `batch` may not be sent yet, because its delivery or removal is not durable."""
+        """Whether the messages in `batch` must wait for a commit before they are sent to the consumer.
+
+        The commit records their delivery or, for a `no_ack` consumer, their removal.
+        """
         self.unsettled = 0  # Number of settlements that are not yet durable.
         self.settled: list[range] = []
-        """Durable settlements that have not been reported yet."""
+        """The delivery numbers whose acknowledgement or rejection is durable, but not yet reported.
+
+        They are sent to the consumer as ranges.
+        """
         self.deferred: list[range] = []
-        """Rejections whose dead letters have to wait, not yet reported to it."""
+        """Delivery numbers of rejected messages that cannot be dead-lettered yet.
+
+        They are listed until the consumer has been told of this delay.
+        """
         self.unreported: list[range] | None = None
-        """Acknowledgements that are reported on request only; None if each one is reported."""
+        """The acknowledged delivery numbers that are confirmed to the consumer only when it asks.
+
+        It is None if the consumer gets an automatic report for each acknowledgement.
+        """
         self.shared = shared
         self.backoff = False
-        """Whether its failed deliveries wait for a growing delay, unless the queue has its own or keeps the order."""
+        """Whether the consumer's failed messages are redelivered after a delay that grows with each failure.
+
+        It is ignored if the queue has its own redelivery delay, or must keep the message order for a single active
+        consumer.
+        """
         self.needs_order = exclusive
-        """Whether it has asked for the order, so that its failed deliveries never go to the back of the queue."""
+        """Whether the consumer relies on the order, so that its failed deliveries never go to the back of the queue."""
         self.forwarding = False
-        """Whether it only passes messages on, so that neither its waiting nor its end is a failed delivery."""
+        """Whether the consumer only forwards messages to another destination.
+
+        Its deliveries then do not count as failed if it holds them for long or disconnects.
+        """
         self.resuming = False
-        """Whether it has outlived an earlier stream, so that the end of this one is no failed delivery."""
+        """Whether this consumer is being replaced because its client has reconnected on a new stream.
+
+        The client has not crashed, so closing this consumer does not count as a failed delivery.
+        """
         self.worker_id = b""  # Empty unless it has asked for reservations.
         self.job_report: pb.JobReport | None = None  # What it has yet to learn about the jobs that it has named.
         self.awaits_commits = True
-        """Whether its settlements are reported when they are durable, and `no_ack` waits for a durable removal."""
+        """Whether the consumer gets a confirmation when its acknowledgements and rejections are durable.
+
+        If so, and `no_ack` is set, a message is sent only after its removal from the queue is durable.
+        """
         self.knows_its_handlers = whole_prefetch  # Whether it asks only for what it can run, so it needs no `share`.
         self.share: KeyShare | None = None  # Its bound in a queue with an ordering key, unless it needs none.
         self.is_bounded = False  # Whether its queue applies `share`.
         self.uncertain_below: Sequence[int] = ()
-        """The result of `uncertainty.restore_bounds` for its queue."""
+        """For each priority level, the sequence number below which delivery counts may have been lost in a crash."""
         self.left = False
         self.failure: ServiceError | None = None
 
     @property
     def capacity(self) -> int:
-        """Number of deliveries that its next batch may have."""
+        """Number of deliveries that the consumer's next batch may have."""
         if self.left or not self.active or self.credit_bytes <= 0:
             return 0
         capacity = self.prefetch - self.outstanding.count
@@ -174,7 +227,10 @@ class Consumer:
 
     @property
     def withheld(self) -> int:
-        """How much more `capacity` it would have without its bound."""
+        """How many deliveries the consumer cannot take now only because of its adaptive delivery limit.
+
+        That limit (`KeyShare`) spreads a queue's ordering keys over its consumers.
+        """
         if not self.is_bounded:
             return 0
         self.is_bounded = False
@@ -184,35 +240,41 @@ class Consumer:
 
     @property
     def load(self) -> int:
-        """In a queue with an ordering key, the consumer with the lowest load is served first."""
+        """The number of unsettled deliveries, plus a penalty if the consumer is unusually slow with one.
+
+        In a queue with an ordering key, the consumer with the lowest load is served first.
+        """
         return self.outstanding.count + (LATE_LOAD if self.share and self.share.is_late else 0)
 
     @property
     def lacks_credit(self) -> bool:
-        """Whether only its credit keeps it from getting messages."""
+        """Whether only a lack of credit keeps the consumer from getting messages."""
         has_room = self.active and not self.left and self.outstanding.count < self.prefetch
         return has_room and (self.credit <= 0 or self.credit_bytes <= 0)
 
     def disconnect(self) -> None:
-        """Stop calling its connection, and let go of it."""
+        """Drop the callbacks to the consumer's connection."""
         self.immediate = False
         self.wake = lambda: None
         self.send_now = lambda _: False
 
     def wait_for_turn(self) -> None:
-        """Line up at its shared limit, if that is why it has no capacity."""
+        """Join the waiting list of the channel's shared prefetch limit, if that limit is exhausted."""
         shared = self.shared
         if shared and shared.limit and shared.free <= 0:
             shared.waiting[self.name] = None
 
     @property
     def capacity_bytes(self) -> int:
-        """Size of the next batch. Its first message may exceed it."""
+        """The size limit in bytes for the consumer's next batch. The batch's first message may exceed this limit."""
         limit = self.turns * MAX_BATCH_BYTES
         return int(self.credit_bytes) if self.credit_bytes < limit else limit
 
     def assign(self, run: Run) -> None:
-        """Add messages to its next batch and charge its credit."""
+        """Add messages to the batch that is sent to the consumer next.
+
+        Their number and size are subtracted from its flow-control credit.
+        """
         if not self.batch:
             self.batch_first = self.outstanding.next
         self.batch.append(run)
@@ -221,7 +283,10 @@ class Consumer:
         self.credit_bytes -= run.size_bytes
 
     def record_settled(self, numbers: range) -> None:
-        """Record that the settlement of these deliveries is durable."""
+        """Record that the consumer's acknowledgement or rejection of these delivery numbers is durable.
+
+        Its connection is woken to report that to the client.
+        """
         self.unsettled -= 1
         if self.settled and self.settled[-1].stop == numbers.start:
             self.settled[-1] = range(self.settled[-1].start, numbers.stop)
@@ -230,7 +295,10 @@ class Consumer:
         self.wake()
 
     def report_jobs(self) -> pb.JobReport:
-        """Return the report that is sent next, for the caller to add to."""
+        """Return the pending `JobReport` for this consumer, creating it if needed, for the caller to fill in.
+
+        The report tells a reconnected worker which of its earlier deliveries it keeps, and which it has lost.
+        """
         if self.job_report is None:
             self.job_report = pb.JobReport()
             self.wake()
@@ -244,29 +312,52 @@ class Consumer:
 
 
 class ConsumerSet:
-    """All consumers of a queue, in connection order. With one priority, a delivery visits no other consumer."""
+    """All consumers of a queue, in the order in which they connected.
+
+    If they all have the same priority, choosing the next one to serve does not scan the others.
+    """
 
     def __init__(self, *, single: bool = False, preempts: bool = False) -> None:
-        """`single` enables single active consumer mode. If it `preempts`, a higher priority then takes over."""
+        """Create an empty set of consumers.
+
+        `single` enables single active consumer mode. With `preempts`, a consumer with a higher priority takes over from
+        the active one.
+        """
         self._preempts = preempts
         self._yielding: Consumer | None = None
-        """The consumer that has been preempted. Nobody is active until it has settled what it holds."""
+        """The previous single active consumer, while a consumer with a higher priority waits to take over.
+
+        No consumer is active until the previous one has settled all its deliveries. It is None at other times.
+        """
         self._single = single
         self._all: dict[Consumer, None] = {}
         self._active: dict[Consumer, None] = {}
         self._waiting: dict[Consumer, int] = {}
-        """The order in which consumers asked for their next batch."""
+        """The consumers that have asked for more messages, each with the sort key that sets its turn."""
         self._able: dict[Consumer, int] = {}
-        """Those of `_waiting` that are in `_heap`, because they had capacity when they were last seen."""
+        """The consumers that have asked for more messages and had room for them when last checked.
+
+        The value is the sort key that sets the consumer's turn. Each also has an entry in `_heap`.
+        """
         self._able_by_priority: dict[int, int] = {}
         self._heap: list[tuple[int, int, Consumer]] = []
-        """Negated priority and order. An entry that `_able` does not match is outdated."""
+        """Heap that yields the next consumer to serve.
+
+        Its entries are (negated priority, sort key, consumer). An entry is outdated, and is skipped, unless `_able` has
+        the same sort key for that consumer.
+        """
         self._order = count()
         self.former_shares: FormerShares | None = None
-        """Exists while the queue has an ordering key."""
+        """The remembered limits on unsettled deliveries of consumers that have left the queue, by connection.
+
+        Only a queue with an ordering key has such limits; otherwise this is None.
+        """
         self._is_bounded = False
         self._sending: dict[int, dict[Consumer, float]] = {}
-        """By priority, the consumers that are about to ask for a batch, with the time since when."""
+        """The consumers that have just joined or received a batch, and so should soon ask for messages.
+
+        They are grouped by priority. Each maps to the monotonic time at which it joined or received the batch.
+        """
         self.top_priority = 0
         self._priorities: Counter[int] = Counter()
 
@@ -314,12 +405,13 @@ class ConsumerSet:
 
     def _drop_outdated(self) -> None:
         if len(self._heap) > 2 * len(self._all):
-            self._heap = sorted((-each.priority, order, each) for each, order in self._able.items())
+            self._heap = sorted((-able.priority, order, able) for able, order in self._able.items())
 
     def _activate_next(self) -> None:
         self._yielding = None
         if self._all and not self._active:
-            self._set_active(max(self._all, key=lambda each: each.priority), True)
+            successor = next(consumer for consumer in self._all if consumer.priority == self.top_priority)
+            self._set_active(successor, True)
 
     def _count_priority(self, consumer: Consumer, change: int) -> None:
         self._priorities[consumer.priority] += change
@@ -339,7 +431,7 @@ class ConsumerSet:
                 self._set_active(consumer, not (single and at))
 
     def expect(self, consumer: Consumer, now: float) -> None:
-        """Note that a consumer has joined or got a batch, and so is about to ask for one."""
+        """Record that a consumer should soon ask for messages, because it has just joined or received a batch."""
         if consumer in self._all:
             self._sending[consumer.priority][consumer] = now
 
@@ -351,7 +443,11 @@ class ConsumerSet:
         self.refresh(consumer)
 
     def share_keys(self, shares_keys: bool) -> None:
-        """Give the consumers bounds and serve the lowest `load` first, or else the one that has waited longest."""
+        """Turn the spreading of ordering keys over the consumers on or off.
+
+        When it is on, consumers get an adaptive limit on unsettled deliveries (`KeyShare`), and the one with the lowest
+        `load` is served first. When it is off, the consumer that has waited longest is served first.
+        """
         self.former_shares = FormerShares() if shares_keys else None
         self._is_bounded = False
         for consumer in self._all:
@@ -366,7 +462,7 @@ class ConsumerSet:
         consumer.is_bounded = self._is_bounded
 
     def set_bounded(self, is_bounded: bool) -> None:
-        """Apply or suspend the bounds of `share_keys`."""
+        """Enforce or suspend the adaptive delivery limits (`KeyShare`) that spread ordering keys over consumers."""
         if is_bounded != self._is_bounded:
             self._is_bounded = is_bounded
             for consumer in self._all:
@@ -375,7 +471,7 @@ class ConsumerSet:
 
     @property
     def are_peers(self) -> bool:
-        """Whether any present or future consumer could take what another one leaves."""
+        """Whether the consumers are interchangeable: one priority, and no exclusive or single active consumer."""
         first = next(iter(self._all), None)
         return not (self._single or len(self._priorities) > 1 or (first and first.exclusive))
 
@@ -383,7 +479,7 @@ class ConsumerSet:
         return next(self._order) + (LOAD_WEIGHT * consumer.load if self.former_shares else 0)
 
     def _line_up_again(self, consumer: Consumer) -> None:
-        """Give a waiting consumer the place that matches its load."""
+        """Move a waiting consumer to the place in the serving order that matches its current load."""
         self.served(consumer)
         self._waiting[consumer] = self._next_place(consumer)
         self._drop_outdated()
@@ -408,7 +504,10 @@ class ConsumerSet:
             consumer.wait_for_turn()
 
     def next(self) -> Consumer | None:
-        """Return the consumer to serve next: the highest priority, then the longest waiting."""
+        """Return the consumer to serve next: the highest priority, then the longest waiting.
+
+        In a queue with an ordering key, a lower `load` takes precedence over a longer wait.
+        """
         while self._heap:
             _, order, consumer = self._heap[0]
             if self._able.get(consumer) == order:
@@ -421,11 +520,14 @@ class ConsumerSet:
         return None
 
     def count_able(self, priority: int) -> int:
-        """Return how many consumers with a priority wait for a batch and have capacity."""
+        """Return how many consumers of the given `priority` are waiting for messages and have room for them."""
         return self._able_by_priority[priority]
 
     def rotate(self, consumer: Consumer) -> None:
-        """Let the consumer that `next` has returned wait again, behind the others."""
+        """Send a consumer that has just been served to the back of the round-robin order.
+
+        It must be the consumer that `next` has returned.
+        """
         self._waiting[consumer] = order = self._next_place(consumer)
         if consumer.capacity:
             self._able[consumer] = order
@@ -437,7 +539,7 @@ class ConsumerSet:
             consumer.wait_for_turn()
 
     def served(self, consumer: Consumer) -> None:
-        """Mark a consumer as no longer waiting."""
+        """Remove a consumer from those that wait for messages, until it asks for more."""
         self._waiting.pop(consumer, None)
         if self._able.pop(consumer, None) is not None:
             self._able_by_priority[consumer.priority] -= 1
@@ -445,7 +547,11 @@ class ConsumerSet:
             heapq.heappop(self._heap)
 
     def demand(self, enough: int, now: float, message_bytes: int = 1) -> int:
-        """Return how many messages of a size the consumers that keep up take next, or at least `enough`."""
+        """Estimate how many messages of size `message_bytes` the consumers are about to take.
+
+        It counts the free capacity of the consumers that are waiting for messages or are expected to ask soon. Counting
+        stops once the total reaches `enough`.
+        """
         demand = 0
         shared_free: dict[SharedPrefetch, int] = {}
         for consumer in chain(self._able, self._keeping_up(now, -inf)):
@@ -459,8 +565,8 @@ class ConsumerSet:
         return demand
 
     def is_outranked(self, consumer: Consumer, now: float) -> bool:
-        """Return whether a consumer with a higher priority is about to ask for more."""
-        return any(each.capacity for each in self._keeping_up(now, consumer.priority))
+        """Return whether a consumer with a higher priority than `consumer` is about to ask for messages."""
+        return any(other.capacity for other in self._keeping_up(now, consumer.priority))
 
     def _keeping_up(self, now: float, above_priority: float) -> Iterator[Consumer]:
         for priority, sending in self._sending.items():
@@ -506,6 +612,6 @@ class ConsumerCapacity:
             self.available = available
 
     def fraction(self) -> float:
-        """Return the average, from 0 to 1."""
+        """Return the recent fraction of time, from 0 to 1, in which some consumer could accept a message."""
         weight: float = 0.5 ** ((self._clock.monotonic() - self._since) / HALF_LIFE)
         return self._fraction * weight + self.available * (1 - weight)
