@@ -26,7 +26,6 @@ _ANSWERS_TO_CHECK = {
 }
 # An article that no peer wants is reported as accepted, because the sender has nothing to fix.
 _TAKEN = (Verdict.ACCEPTED, Verdict.NO_PEER)
-_ID_HEADER_BYTES = len(b"Message-ID: ")
 _UNPRINTABLE = re.compile(rb"[^ -~]")
 _MAX_TEXT_BYTES = 200
 _MAX_CLAIMS = 65_536
@@ -49,7 +48,10 @@ class MessageIdClaims:
         return len(self._claims)
 
     def claim(self, message_id: bytes, owner: Hashable, now: float) -> bool:
-        """Claim a message ID for `owner`. Return False if another owner has a valid claim."""
+        """Reserve a message ID for the connection `owner`, which is about to be asked for that article.
+
+        Return False if another connection has an unexpired reservation for the ID.
+        """
         claim = self._claims.pop(message_id, None)
         if claim is not None and claim[0] is not owner and claim[1] > now:
             self._claims[message_id] = claim
@@ -60,20 +62,21 @@ class MessageIdClaims:
         return True
 
     def release(self, message_ids: Iterable[bytes]) -> None:
-        """Release the claims for articles that have arrived."""
+        """Remove the reservations of these message IDs, because their articles have arrived."""
         for message_id in message_ids if self._claims else ():
             self._claims.pop(message_id, None)
 
     def forget(self, owner: Hashable) -> None:
-        """Release all claims of an owner."""
+        """Remove all message ID reservations of the connection `owner`."""
         self._claims = {key: claim for key, claim in self._claims.items() if claim[0] is not owner}
 
 
 @dataclass(slots=True)
 class ReplyBatch:
-    """The replies to commands that were read together, in order.
+    """The replies to a batch of NNTP commands that were read together, in command order.
 
-    Replies to articles are placeholders: pass `articles` to the intake, then call `fill` or `refuse`.
+    The reply to an uploaded article starts as a placeholder, because the article has yet to be validated and stored.
+    The caller submits `articles` for that, and then completes the replies with `fill` or `refuse`.
     """
 
     answers: list[bytes] = field(default_factory=list)
@@ -83,7 +86,10 @@ class ReplyBatch:
     securing: bool = False
     """Whether the TLS handshake starts after these replies."""
     _reserved: list[tuple[int, bytes]] = field(default_factory=list)
-    """Index of each placeholder, with the message ID for TAKETHIS or an empty value for IHAVE."""
+    """The placeholder replies for articles that have not been accepted or rejected yet.
+
+    Each item is an index into `answers` and the article's message ID. The message ID is empty for IHAVE.
+    """
 
     @classmethod
     def ending(cls, reason: str) -> "ReplyBatch":
@@ -102,7 +108,10 @@ class ReplyBatch:
         self.articles.append(article)
 
     def fill(self, results: Sequence[IntakeResult]) -> None:
-        """Fill in the placeholders, given one verdict per article."""
+        """Write the reply for each article of the batch, from the result of storing it.
+
+        `results` must have one item per article, in the same order.
+        """
         for (index, message_id), (verdict, reason, _) in zip(self._reserved, results, strict=True):
             if verdict in _TAKEN:
                 self.answers[index] = b"239 " + message_id + b"\r\n" if message_id else b"235 article accepted\r\n"
@@ -111,7 +120,11 @@ class ReplyBatch:
         self._reserved.clear()
 
     def refuse(self, reason: str) -> None:
-        """Report that no article could be stored. For TAKETHIS that requires 400 and a close (RFC 4644, 2.5)."""
+        """Set the replies for the case that none of the batch's articles could be stored.
+
+        IHAVE gets the reply 436 (try again later). TAKETHIS has no such reply, so it gets 400 and the connection is
+        closed (RFC 4644, section 2.5).
+        """
         for index, message_id in self._reserved:
             if message_id:
                 self.answers[index:] = [_line(b"400", reason)]
@@ -152,7 +165,10 @@ class NntpServer:
         }
 
     def receive(self, data: bytes) -> list[ReplyBatch]:
-        """Process input and return the reply batches. Input after a closing or securing batch is ignored."""
+        """Process input and return batches of replies.
+
+        Input after a command that closes the connection or starts TLS is ignored.
+        """
         batches: list[ReplyBatch] = []
         while commands := self.reader.feed(data):
             batches.append(self._batch(commands))
@@ -162,9 +178,9 @@ class NntpServer:
         return batches
 
     def settle(self, batch: ReplyBatch, results: Sequence[IntakeResult]) -> None:
-        """Fill in a batch's replies from the intake's verdicts, and remember the rejected articles."""
+        """Complete a batch's replies from the results of storing its articles, and remember the rejected IDs."""
         batch.fill(results)
-        for message_id in [each.message_id for each in results if each.reason]:
+        for message_id in [result.message_id for result in results if result.reason]:
             self._remember_rejected(message_id)
 
     def _remember_rejected(self, message_id: bytes) -> None:
@@ -172,7 +188,7 @@ class NntpServer:
             self._rejected.add(message_id, self.feeder, time.monotonic())
 
     def disconnected(self) -> None:
-        """Release this connection's claims."""
+        """Release the message IDs that this connection has reserved, so that other feeders may send them."""
         self._claims.forget(self)
 
     def _batch(self, commands: list[Command]) -> ReplyBatch:
@@ -307,12 +323,16 @@ class NntpServer:
 
 
 def _upload_problem(message_id: bytes, body: bytes) -> str:
-    """Return why an article does not match its command's message ID, or "". The intake checks the rest."""
+    """Return why an uploaded article does not match the message ID in its NNTP command, or "".
+
+    An invalid message ID is also reported. The rest of the article is validated later.
+    """
     if problem := message_id_problem(message_id):
         return problem
     # Fast path: the first occurrence of the message ID is nearly always its header.
-    first = body.find(message_id)
-    if first >= _ID_HEADER_BYTES and body[first - _ID_HEADER_BYTES : first].lower() == b"message-id: ":
+    first = body.find(message_id, 0, body.find(b"\r\n\r\n"))
+    line_start = body.rfind(b"\n", 0, first) + 1
+    if first >= 0 and body[line_start:first].lower() == b"message-id: ":
         return ""
     stated = stated_message_id(body)
     return "header Message-ID does not match the command's message-id" if stated and stated != message_id else ""

@@ -16,12 +16,12 @@ from forebay.outfeed.configuration import Selector
 from forebay.outfeed.incoming.listener import Listener, ListenerSettings
 from forebay.runtime.config.document import ConfigDocument
 from forebay.runtime.security.secret import Secret
-from integration.outfeed.incoming.test_listener import RecordingIntake, takethis
 from support.common.certificate_authority import CertificateAuthority
 from support.common.eventually import eventually
 from support.common.manifests import NAMESPACE, outfeed, spill
 from support.outfeed.articles import compose_article
 from support.outfeed.nntp import NntpSender
+from support.outfeed.recording_intake import RecordingIntake, takethis
 
 new_event_loop = uvloop.new_event_loop
 CA = CertificateAuthority()

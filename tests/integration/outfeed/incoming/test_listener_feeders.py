@@ -14,9 +14,9 @@ from forebay.outfeed.incoming.listener import Listener, ListenerSettings
 from forebay.outfeed.pages.status_data import feeder_stats
 from forebay.outfeed.pages.status_page import status_html
 from forebay.runtime.security.secret import Secret
-from integration.outfeed.incoming.test_listener import RecordingIntake, articles, takethis
 from support.common.eventually import eventually
 from support.outfeed.nntp import NntpSender
+from support.outfeed.recording_intake import RecordingIntake, articles, takethis
 
 new_event_loop = uvloop.new_event_loop
 

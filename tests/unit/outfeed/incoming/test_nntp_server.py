@@ -164,6 +164,11 @@ def test_intake_verdicts_map_to_takethis_and_ihave_replies(server, result, taket
         (b"TAKETHIS <" + b"x" * 600 + b"@b>\r\n" + ARTICLE, b"501 line is over"),
         (b"TAKETHIS <no-at>\r\n" + ARTICLE, b"439 <no-at> Message-ID has a syntax error"),
         (b"TAKETHIS <c@d>\r\n" + ARTICLE, b"439 <c@d> header Message-ID does not match"),
+        (b"TAKETHIS <c@d>\r\nX-Old-Message-ID: <c@d>\r\n" + ARTICLE, b"439 <c@d> header Message-ID does not match"),
+        (
+            b"TAKETHIS <c@d>\r\n" + ARTICLE.replace(b"text", b"Message-ID: <c@d>"),
+            b"439 <c@d> header Message-ID does not match",
+        ),
         (b"TAKETHIS <a@b>\r\n" + b"x" * 1000 + b"\r\n.\r\n", b"439 <a@b> article of 1005 bytes is over the limit"),
     ],
 )
