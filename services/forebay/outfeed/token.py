@@ -20,33 +20,39 @@ class Token(NamedTuple):
     """A reference to an article in one peer's queue."""
 
     message_id: bytes
-    """Includes the angle brackets."""
+    """The article's Message-ID, with its angle brackets."""
     key: bytes
     """16-byte hash of the message ID; identifies the article in the message store and the history."""
     seq: int
     """Position in the feed log."""
     arrival: int
-    """Milliseconds since the epoch."""
+    """Arrival time in milliseconds since the epoch."""
     size: int
     """Size in bytes in wire form (dot-stuffed, with the terminating dot)."""
     tries: int
     """Number of times that the peer has deferred the article or failed on it."""
 
     def encode(self) -> bytes:
-        """Serialize the token as a Redis stream entry. The key is omitted because it derives from the message ID."""
+        """Serialize this article reference for storage in a Redis stream.
+
+        The `key` field is left out, because it is a hash of the message ID and can be computed again.
+        """
         return _HEADER.pack(self.seq, self.arrival, self.size, min(self.tries, MAX_TRIES)) + self.message_id
 
     def retried(self) -> "Token":
-        """Return a copy with `tries` incremented."""
+        """Return a copy of the article reference with `tries` incremented."""
         return self._replace(tries=self.tries + 1)
 
 
 _token: Callable[[Iterable[object]], Token] = partial(tuple.__new__, Token)
-"""Fast constructor: a named tuple's own is Python code and takes three times as long."""
+"""A fast constructor for `Token`. A named tuple's own is Python code and takes three times as long."""
 
 
 def make_tokens(*columns: Iterable[object]) -> list[Token]:
-    """Build tokens from one column per field, as many as the shortest has values."""
+    """Build `Token` objects from parallel sequences, one for each field of `Token`.
+
+    Like `zip`, it stops at the end of the shortest sequence.
+    """
     return list(map(_token, zip(*columns, strict=False)))
 
 
@@ -62,7 +68,10 @@ def decode(entry: bytes) -> Token:
 
 
 def decode_all(entries: Sequence[bytes]) -> list[Token]:
-    """Parse many entries at a third of the cost of `decode`. Raises `ValueError` if any is too short."""
+    """Parse many Redis stream entries into article references.
+
+    This is three times as fast as calling `decode` for each. Raises `ValueError` if an entry is too short.
+    """
     if not entries:
         return []
     if min(map(len, entries)) <= _HEADER.size:
@@ -73,9 +82,14 @@ def decode_all(entries: Sequence[bytes]) -> list[Token]:
 
 
 def read_token(data: bytes) -> Token | None:
-    """Parse an entry, or log an error and return None if it is invalid."""
+    """Parse a Redis backlog entry into an article reference. If it is invalid, log an error and return None."""
     try:
         return decode(data)
     except ValueError as error:
         log.error("skipping an unreadable backlog entry", reason=str(error))
         return None
+
+
+def total_size(tokens: Iterable[Token]) -> int:
+    """Return the sum of the articles' sizes in bytes."""
+    return sum([token.size for token in tokens])

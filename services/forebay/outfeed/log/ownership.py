@@ -1,4 +1,7 @@
-"""In-memory record of which peers still need which articles: bitmaps, checkpoints and unflushed releases."""
+"""Tracks in memory which peers still need which articles of the feed log.
+
+It also keeps each peer's checkpoint, and the changes that have not been written to disk yet.
+"""
 
 from array import array
 from bisect import bisect_left, bisect_right
@@ -11,14 +14,14 @@ from typing import NamedTuple
 from forebay.feed_log.log_segment import SEGMENT_BITS, SLOT_MASK
 from forebay.feed_log.segment_bits import SegmentBits
 from forebay.outfeed.log.segment_index import INDEX_STEP
-from forebay.outfeed.token import Token
+from forebay.outfeed.token import Token, total_size
 
 READ_SPAN = 4096
 """Maximum number of records scanned in one read."""
 
 
 class DurableRecords(NamedTuple):
-    """Newly durable records of one segment, in their in-memory form."""
+    """Feed log records of one segment that just reached the disk: their peer bitmaps, groups and sizes."""
 
     number: int
     bits: bytes
@@ -29,21 +32,33 @@ class DurableRecords(NamedTuple):
 
 @dataclass(slots=True)
 class PendingChanges:
-    """The changes since the last flush."""
+    """The peers' progress through the feed log that has not been saved to disk yet."""
 
     releases: defaultdict[tuple[int, int], list[int]] = field(default_factory=lambda: defaultdict(list))
-    """Slots by segment and peer."""
+    """The log records that peers have finished since the last flush.
+
+    Each key is a segment number and a peer number. Its value lists the indexes of the records in that segment.
+    """
     checkpoints: dict[int, int] = field(default_factory=dict)
-    """Checkpoints by peer."""
+    """The unsaved checkpoint of each peer, by peer number.
+
+    A checkpoint is the sequence number up to which the peer's articles are finished or stored in Redis.
+    """
     keys: list[bytes] = field(default_factory=list)
-    """Body references that may be dropped once these changes are durable."""
+    """The message store keys of the articles that peers have finished.
+
+    Once these changes are on disk, one reference to the article's body is released for each item.
+    """
 
     def __bool__(self) -> bool:
         return bool(self.releases or self.checkpoints or self.keys)
 
 
 class GroupNames:
-    """Interns newsgroup names as 16-bit numbers. 0 stands for no name, and for all names beyond the limit."""
+    """Maps newsgroup names to 16-bit numbers, which take less memory than the names.
+
+    The number 0 means that there is no name. It is also used for new names once the table is full.
+    """
 
     def __init__(self) -> None:
         self._names = [b""]
@@ -57,7 +72,7 @@ class GroupNames:
         return number
 
     def names(self, numbers: Iterable[int]) -> Iterator[bytes]:
-        """Return the names for these numbers."""
+        """Return the newsgroup name that each of these numbers stands for."""
         return map(self._names.__getitem__, numbers)
 
     def _add(self, name: bytes) -> int:
@@ -69,33 +84,48 @@ class GroupNames:
 
 
 class Ownership:
-    """The per-peer bitmaps of all segments. Used only by the event loop, so it needs no locks."""
+    """Tracks which peers still need which articles, with bitmaps for each segment of the feed log.
+
+    It is used only on the event loop, so it needs no locks.
+    """
 
     def __init__(self) -> None:
         self.segments: dict[int, SegmentBits] = {}
-        """Segments by number, ascending."""
+        """For each feed log segment, the bitmaps of which peers need its articles, in order of segment number."""
         self.checkpoints: dict[int, int] = {}
-        """Checkpoints by peer. Unsettled articles up to a checkpoint are owned by Redis."""
+        """The checkpoint of each peer, by peer number.
+
+        Every article up to this sequence number is either finished for the peer or queued for it in Redis.
+        """
         self.detached: frozenset[int] = frozenset()
-        """Peers whose checkpoints cannot advance, and so do not count towards the log's backlog."""
+        """The numbers of the peers that no longer run, but whose unsent articles are still stored.
+
+        These peers make no progress, so their articles do not count against the feed log's size limit.
+        """
         self.owed_bytes: Counter[int] = Counter()
         """Total size of the articles that each peer needs."""
         self.groups = GroupNames()
         self.touched: set[int] = set()
-        """Segments with releases since the last compaction pass."""
+        """Numbers of the log segments that the next compaction should examine.
+
+        A segment is added whenever a peer stops needing one of its articles.
+        """
         self._pending = PendingChanges()
         self._first_owed: dict[int, int] = {}
 
     @property
     def head(self) -> int:
-        """One more than the highest sequence number ever used. The newest segment is kept even if empty."""
+        """The highest sequence number that the feed log has ever used, plus one.
+
+        It can be derived from the newest segment, because that segment is never deleted.
+        """
         newest = next(reversed(self.segments.values()), None)
         if newest is None:
             return 0
         return newest.base + (newest.slots[-1] + 1 if newest.slots else 0)
 
     def admit(self, written: DurableRecords) -> None:
-        """Add records that have become durable."""
+        """Add newly written feed log records to the bitmaps that say which peers need which articles."""
         segment = self.segments.get(written.number)
         if segment is None:
             segment = SegmentBits(written.number, range(0), b"", written.width, array("H"))
@@ -106,12 +136,15 @@ class Ownership:
             self.owed_bytes[peer] += size
 
     def release(self, peer: int, tokens: Sequence[Token]) -> list[Token]:
-        """Clear the peer's bits for these articles, and return the tokens whose bit was set."""
+        """Mark articles as no longer needed by a peer.
+
+        Return the articles that this changed, leaving out those that were already marked.
+        """
         released: list[Token] = []
         for number, some in _by_segment(tokens):
             released += self._release(peer, number, some)
         self._pending.keys += [token.key for token in released]
-        self.owed_bytes[peer] -= sum([token.size for token in released])
+        self.owed_bytes[peer] -= total_size(released)
         return released
 
     def _release(self, peer: int, number: int, tokens: Sequence[Token]) -> Sequence[Token]:
@@ -130,7 +163,11 @@ class Ownership:
         return [by_slot[slot] for slot in cleared]
 
     def release_rest(self, peer: int) -> None:
-        """Clear a peer's remaining bits. Their records are unreadable, so no body keys are released."""
+        """Record that a peer that is being removed no longer needs any of its remaining articles.
+
+        The caller has already handled all articles whose log records can be read. The keys of the remaining ones are
+        therefore unknown, and their bodies cannot be removed from the message store.
+        """
         for number, segment in self.segments.items():
             if slots := list(segment.owed(peer)):
                 segment.clear_run(peer, 0, SLOT_MASK + 1)
@@ -143,17 +180,20 @@ class Ownership:
         self.advance(peer, self.head - 1)
 
     def advance(self, peer: int, seq: int) -> None:
-        """Advance a peer's checkpoint. A lower value is ignored."""
+        """Record that a peer's articles up to the sequence number `seq` are finished or stored in Redis.
+
+        If the peer's checkpoint is already higher, it stays unchanged.
+        """
         if seq > self.checkpoints.get(peer, -1):
             self.checkpoints[peer] = self._pending.checkpoints[peer] = seq
 
     def drop(self, peer: int) -> None:
-        """Remove the checkpoint of a peer that has no bits left."""
+        """Forget the progress and byte count of a removed peer. The peer must not need any more articles."""
         for checkpoints in (self.checkpoints, self._pending.checkpoints, self._first_owed, self.owed_bytes):
             checkpoints.pop(peer, None)
 
     def holds(self, peer: int, seq: int) -> bool:
-        """Return whether the peer still needs the article."""
+        """Return whether a peer still needs the article with the sequence number `seq`."""
         segment = self.segments.get(seq >> SEGMENT_BITS)
         return segment is not None and segment.holds(peer, seq & SLOT_MASK)
 
@@ -163,7 +203,7 @@ class Ownership:
         return segment is not None and segment.is_needed(seq & SLOT_MASK)
 
     def holds_all(self, peer: int, seqs: Sequence[int]) -> bool:
-        """Return whether the peer still needs all of these articles."""
+        """Return whether a peer still needs every article with one of the sequence numbers `seqs`."""
         segments = self.segments
         return all(number in segments and segments[number].holds_all(peer, slots) for number, slots in _slot_runs(seqs))
 
@@ -176,19 +216,24 @@ class Ownership:
         return names
 
     def owed(self, peer: int, start: int) -> Iterator[int]:
-        """Yield the sequence numbers from `start` that the peer needs. Concurrent changes may or may not be seen."""
+        """Yield the sequence numbers of the articles that a peer still needs, beginning at the number `start`.
+
+        Changes made during the iteration may or may not show in the result.
+        """
         for segment, slot in self._from(start):
             for owed in segment.owed(peer, slot):
                 yield segment.base + owed
 
     def count_owed(self, peer: int, start: int) -> int:
-        """Count the articles from `start` that the peer needs."""
+        """Count the articles that a peer still needs, beginning at the sequence number `start`."""
         return sum(segment.count_owed(peer, slot) for segment, slot in self._from(start))
 
     def wanted(self, peer: int, start: int, limit: int) -> tuple[list[tuple[int, list[int]]], int]:
-        """Return the slots from `start` that the peer needs, by segment, and the position at which to continue.
+        """Find up to `limit` feed log records that a peer needs, beginning at the sequence number `start`.
 
-        Returns at most `limit` slots, and only as many as are close enough together for one read.
+        The search stops early if the records are too far apart for one disk read.
+
+        Return a list of (segment number, record indexes) pairs, and the sequence number at which to continue.
         """
         wanted: list[tuple[int, list[int]]] = []
         span = READ_SPAN
@@ -203,7 +248,11 @@ class Ownership:
         return wanted, max(start, self.head)
 
     def wanted_of(self, peer: int, seqs: Iterable[int]) -> list[tuple[int, list[int]]]:
-        """Return the slots that the peer needs among ascending seqs, in groups that are close enough for one read."""
+        """Locate in the feed log those articles of `seqs` that the peer still needs.
+
+        Return (segment number, record indexes) pairs. The records of one pair are close enough together for one disk
+        read. `seqs` must be in ascending order.
+        """
         wanted: list[tuple[int, list[int]]] = []
         for number, slots in _slot_runs([seq for seq in seqs if self.holds(peer, seq)]):
             near: list[int] = []
@@ -215,7 +264,10 @@ class Ownership:
         return wanted
 
     def oldest(self, start: int, limit: int) -> tuple[list[tuple[int, list[int]]], int]:
-        """Like `wanted`, for the articles that any peer needs."""
+        """Find up to `limit` feed log records that some peer still needs, from sequence number `start` on.
+
+        Return them as (segment number, record indexes) pairs, together with the sequence number at which to continue.
+        """
         for segment, slot in self._from(start):
             live = segment.live()
             if slots := live[bisect_left(live, slot) :][:limit]:
@@ -223,7 +275,10 @@ class Ownership:
         return [], max(start, self.head)
 
     def first_owed(self) -> int | None:
-        """Return the start of the log's backlog: the lowest seq that an attached peer needs above its checkpoint."""
+        """Return the sequence number of the oldest article that a running peer needs but has not put in Redis.
+
+        Return None if there is no such article.
+        """
         positions = [
             first_owed
             for peer in self.checkpoints.keys() - self.detached
@@ -240,12 +295,12 @@ class Ownership:
         return start if start < self.head else None
 
     def take(self) -> PendingChanges:
-        """Remove and return the changes to flush."""
+        """Remove and return the changes that are not on disk yet: finished articles and new checkpoints."""
         pending, self._pending = self._pending, PendingChanges()
         return pending
 
     def restore(self, pending: PendingChanges) -> None:
-        """Put back changes whose flush failed, for the next flush."""
+        """Add `pending` back to the changes that await writing, because writing them to disk has failed."""
         later, self._pending = self._pending, pending
         for key, slots in later.releases.items():
             pending.releases[key] += slots
@@ -253,7 +308,10 @@ class Ownership:
         pending.keys += later.keys
 
     def _from(self, start: int) -> Iterable[tuple[SegmentBits, int]]:
-        """Yield each segment at or after `start`, with the slot to begin at."""
+        """Yield the log segments that cover the sequence numbers from `start` onward.
+
+        Each comes with the index of its first record in that range.
+        """
         first, slot = start >> SEGMENT_BITS, start & SLOT_MASK
         for segment in list(self.segments.values()):
             if segment.number >= first:
@@ -261,7 +319,10 @@ class Ownership:
 
 
 def _slot_runs(seqs: Sequence[int]) -> list[tuple[int, list[int]]]:
-    """Split sequence numbers into runs that share a segment, and return each segment's number with the slots."""
+    """Convert sequence numbers to a list of (log segment number, record indexes) pairs.
+
+    Neighboring items of `seqs` share a pair if they are in the same segment.
+    """
     if seqs and list(seqs) == list(range(seqs[0], seqs[0] + len(seqs))):
         number, first = divmod(seqs[0], SLOT_MASK + 1)
         if first + len(seqs) <= SLOT_MASK + 1:

@@ -1,10 +1,10 @@
-"""Deletes a peer's dead letters, on request or to keep the limits of its backlog."""
+"""Deletes a peer's dead letters, either on request or because its backlog has exceeded a limit."""
 
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
 from forebay.outfeed.peering.backlog import Backlog
-from forebay.outfeed.peering.drop_reasons import DISK_FULL, EXPIRED, OVER_ENTRY_LIMIT, OVER_LIMIT
+from forebay.outfeed.peering.drop_reasons import DISK_FULL, EXPIRED, OVER_ENTRY_LIMIT, OVER_LIMIT, ArticleDropper
 from forebay.outfeed.token import Token, read_token
 from forebay.spill import DeadLetter, Kind
 
@@ -13,7 +13,7 @@ AGE_CHECK_MS = 1000
 
 
 class DeadLetterOwner(Protocol):
-    """The peerfeed, as seen by the trimmer of its dead letters."""
+    """The parts of a peer's feed that `DeadLetterTrimmer` uses to check limits and drop articles."""
 
     backlog: Backlog
 
@@ -23,14 +23,21 @@ class DeadLetterOwner(Protocol):
 
     @property
     def earliest_arrival(self) -> int:
-        """Arrival time before which an article has expired; 0 without an age limit."""
+        """The earliest arrival time that is within the backlog's age limit, or 0 if there is no such limit.
 
-    def drop_spilled(self, kind: Kind, tokens: list[Token], reason: str) -> None:
-        """Drop articles whose entries are in a stream of this kind."""
+        Articles that arrived before it have expired.
+        """
+
+    @property
+    def settler(self) -> ArticleDropper:
+        """The component that removes articles from the peer's feed unsent, and counts them as dropped."""
 
 
 class DeadLetterTrimmer:
-    """Deletes dead letters in the order in which they failed. All methods raise `SpillError`."""
+    """Deletes a peer's dead letters from Redis, in the order in which they failed.
+
+    Every method can raise `SpillError`.
+    """
 
     def __init__(self, feed: DeadLetterOwner, now: Callable[[], int]) -> None:
         self._feed = feed
@@ -38,7 +45,10 @@ class DeadLetterTrimmer:
         self._next_age_check = 0
 
     async def trim(self, cutoff: int) -> None:
-        """Delete the dead letters that exceed a limit, or precede the feed log position `cutoff`."""
+        """Delete the peer's oldest dead letters while an age or size limit is exceeded.
+
+        Also delete those whose feed log sequence number is below `cutoff`.
+        """
         spool = self._feed.backlog.spool
         checks_age = self._feed.earliest_arrival and self._now() >= self._next_age_check
         if not (cutoff or checks_age or self._feed.excess_bytes > 0 or self._entry_excess() > 0):
@@ -51,15 +61,18 @@ class DeadLetterTrimmer:
             await self.delete(letters, reason)
 
     async def delete(self, letters: Sequence[DeadLetter], reason: str) -> int:
-        """Delete dead letters, and return the number of articles that this has dropped."""
+        """Delete dead letters from Redis, and return the number of articles that the peer thereby loses."""
         tokens = {token.seq: token for letter in letters if (token := self._token(letter))}
         # In this order, a failure leaves entries without articles, and not articles that nothing would release.
-        self._feed.drop_spilled(Kind.DEAD, list(tokens.values()), reason)
+        self._feed.settler.drop_spilled(Kind.DEAD, list(tokens.values()), reason)
         await self._feed.backlog.spool.discard_dead_letters([letter.id for letter in letters])
         return len(tokens)
 
     def _token(self, letter: DeadLetter) -> Token | None:
-        """Return the article that a dead letter keeps on disk, if any."""
+        """Return a reference to the article that the peer would lose if this dead letter were deleted.
+
+        Return None if nothing would be lost: the article is also queued or in flight, or the peer no longer needs it.
+        """
         token = read_token(letter.data)
         return token if token and self._feed.backlog.lacks(token.seq) else None
 
@@ -69,7 +82,10 @@ class DeadLetterTrimmer:
         return 0 if limit is None else spool.state.total.bytes - limit
 
     def _due(self, letters: list[DeadLetter], cutoff: int) -> tuple[list[DeadLetter], str]:
-        """Return the first dead letters that are to be deleted for one and the same reason."""
+        """Return the oldest dead letters that must be deleted, and the reason, such as an age or size limit.
+
+        The list ends at the first dead letter to which that reason does not apply.
+        """
         earliest = self._feed.earliest_arrival
         excess = self._feed.excess_bytes
         entry_excess = self._entry_excess()

@@ -29,7 +29,10 @@ RESTART = BackoffSettings(first=0.5, max_delay=30.0)
 
 
 class Peer:
-    """One peer. Call `start`, and later either `stop` or `detach`."""
+    """Runs the feed to one peer (a receiving news server): its queue, connections and Redis backlog.
+
+    Call `start` to begin, and either `stop` or `detach` to finish.
+    """
 
     def __init__(self, options: PeerOptions, number: int, context: PeerContext, spill: Spill, clock: Clock) -> None:
         spec = options.spec
@@ -40,7 +43,7 @@ class Peer:
         self.feed = Peerfeed(options.name, options.uid, number, queue, poison, context, options.flow)
         self.pool = self.feed.pool = ConnectionPool(options.name, self.feed, options.pool, clock)
         self.spool = spill.spool(options.data_id, options.spool)
-        restore = partial(restore_message_ids, context.feedlog, number, self.feed.drop_unreadable)
+        restore = partial(restore_message_ids, context.feedlog, number, self.feed.settler.drop_unreadable)
         self.spool.layout = EntryLayout(HEADER_BYTES, restore)
         self.backlog = self.feed.backlog = Backlog(self.feed, self.spool, options.deferral, context.now)
         self.supervisor = SpoolSupervisor(self.feed, self.backlog, context.feedlog)
@@ -66,7 +69,7 @@ class Peer:
         self.options = options
         self.feed.queue.size = spec.queue.size
         self.feed.queue.spill_fraction = spec.queue.spill_fraction
-        self.feed.poison.limits = options.dead_letter_policy
+        self.feed.settler.poison.limits = options.dead_letter_policy
         self.feed.flow = options.flow
         self.spool.settings = options.spool
         self.backlog.deferral_backoff = options.deferral
@@ -109,7 +112,11 @@ class Peer:
 
     @property
     def hold_reason(self) -> tuple[str, str]:
-        """The Peerfeed field that is currently holding articles back and a description; empty if none."""
+        """Return why sending to the peer is paused or delayed, as a Peerfeed field name and a description.
+
+        The field name is empty if no field is the cause. Both strings are empty if sending is neither paused nor
+        delayed.
+        """
         fields = {PAUSED_BY_SPEC: "pause", OUTSIDE_HOURS: "hours"}
         if reason := self._reason_to_hold():
             return fields.get(reason, ""), f"held: {reason}"
@@ -124,9 +131,10 @@ class Peer:
             self.pool.release()
 
     async def flush(self) -> int:
-        """Move the memory queue to the backlog durably, and return the number of articles moved.
+        """Write the articles in the peer's memory queue to Redis, and return their number once they are saved.
 
-        Does nothing if the backlog is disabled; the feed log still has the articles at shutdown.
+        This does nothing if the peer has no backlog in Redis. The articles then still survive a shutdown, because they
+        are in the feed log.
         """
         if not self.feed.flow.keeps_backlog:
             return 0
@@ -138,7 +146,7 @@ class Peer:
         return count
 
     async def stop(self, grace: float) -> None:
-        """Wait for articles in flight, move the rest to the backlog, and release the spool."""
+        """Wait for the articles in flight, move the others to Redis, and release the lease of the peer's streams."""
         self.pool.hold("the service is shutting down", grace)
         await self.pool.wait_closed()
         # The feed log still owns what Redis does not take.
@@ -151,7 +159,7 @@ class Peer:
         await self._end_tasks()
 
     async def detach(self, grace: float) -> None:
-        """Close the connections and release the spool. The feed log keeps what the peer has not answered."""
+        """Close the connections and release the lease in Redis. The feed log keeps the unanswered articles."""
         self.pool.hold("the peer was detached", grace)
         await self.pool.wait_closed()
         await self._end_tasks()

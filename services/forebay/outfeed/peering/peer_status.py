@@ -20,27 +20,28 @@ _REFUSED = {
 
 
 class WaitingPlace(StrEnum):
-    """A location in which articles wait."""
+    """A place where articles wait to be sent to a peer, such as its memory queue or its Redis backlog."""
 
     LOG = "log"
-    """Not yet dispatched from the feed log: the peer is behind, or has a delay."""
+    """Only in the feed log on disk, because the peer has fallen behind or has a configured delay."""
     QUEUE = "queue"
-    """In memory, including tokens about to be spilled."""
+    """The article is in the peer's memory queue, or has overflowed it and is about to be written to Redis."""
     BACKLOG = "backlog"
-    """In a backlog stream in Redis."""
+    """The article is in the peer's backlog in Redis, in a stream that is not being sent yet."""
     DEFERRED = "deferred"
-    """In a deferred stream in Redis, about to be written to one, or parked in the feed log."""
+    """Deferred by the peer, and waiting for a retry in Redis, in memory or in the feed log."""
     RESEND = "resend"
-    """In the resend stream in Redis, or read from it."""
+    """The article is in the Redis stream that is being sent to the peer, or was read from it into memory."""
 
 
 _PLACES = {place: pb.WaitingPlace.Value(f"WAITING_PLACE_{place.name}") for place in WaitingPlace}
 
 
 def oldest_arrivals(feed: Peerfeed) -> dict[WaitingPlace, int]:
-    """Return the oldest arrival time, in milliseconds since the epoch, for each non-empty location.
+    """Return when the oldest article arrived, for each place in which articles wait for a peer.
 
-    Entries in Redis date from when their segment was opened, so a repeatedly deferred article is older than reported.
+    Times are in milliseconds since the epoch. For articles in Redis, the time at which their Redis stream was created
+    is used instead. An article that was deferred repeatedly is therefore older than reported.
     """
     queue, state = feed.queue, feed.backlog.spool.state
     found: dict[WaitingPlace, list[int | None]] = {
@@ -50,7 +51,7 @@ def oldest_arrivals(feed: Peerfeed) -> dict[WaitingPlace, int]:
         WaitingPlace.DEFERRED: [state.oldest_deferred, feed.backlog.oldest_pending_deferral, feed.oldest_parked()],
         WaitingPlace.RESEND: [state.oldest_resend, queue.resent[0].arrival if queue.resent else None],
     }
-    arrivals = {place: [each for each in times if each is not None] for place, times in found.items()}
+    arrivals = {place: [time for time in times if time is not None] for place, times in found.items()}
     return {place: min(times) for place, times in arrivals.items() if times}
 
 
@@ -147,7 +148,10 @@ def _counters(counters: PeerCounters) -> pb.PeerCounters:
 
 
 def waiting_ages(feed: Peerfeed, now: float) -> dict[WaitingPlace, int]:
-    """Return the age of the oldest article, in milliseconds, for each non-empty location."""
+    """Return the age in milliseconds of a peer's oldest article in each place where articles wait.
+
+    Examples of such places are the memory queue and the Redis backlog. Empty places are left out.
+    """
     return {place: max(0, int(now * 1000) - arrival) for place, arrival in oldest_arrivals(feed).items()}
 
 
@@ -161,7 +165,7 @@ def _fullness(feed: Peerfeed) -> pb.QueueFullness:
 def peer_refusals(peer: Peer) -> pb.PeerRefusals:
     """Return the replies with which a peer declined articles, most frequent first."""
     found = pb.PeerRefusals(peer=peer.options.name)
-    for outcome, text, articles in peer.feed.replies:
+    for outcome, text, articles in peer.feed.settler.replies:
         found.refusals.add(outcome=_REFUSED[outcome], text=text, articles=articles)
     return found
 

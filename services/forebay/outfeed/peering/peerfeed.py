@@ -1,21 +1,21 @@
-"""A peerfeed: tracks each article routed to one peer, from the feed log to the peer's final reply.
+"""The peerfeed, which tracks each article for one peer until the peer has given a final reply to it.
 
-- A new article goes to the memory queue, or to the backlog if the peer is down. With `backlog_first`, it also goes
-  there while older articles wait, which it would otherwise overtake. If Redis is full, it waits for them too.
-- If neither has room, the article stays in the feed log and is read later, so a slow peer never delays the others.
-- A peer without a backlog drops and counts the articles that overflow its memory queue.
-- A final reply releases the article. A deferral or an error retries it, until it becomes a dead letter.
-- A dead letter that the backlog cannot take is deferred instead, so that it is not lost.
-- An article whose body or record is damaged is dropped and counted, because no retry can succeed.
-- The checkpoint passes only articles that are settled or in Redis, so a restart reads all others from the feed log.
+- A new article goes to the peer's memory queue, or to its backlog in Redis if the peer is down.
+- With `backlog_first`, a new article must not overtake older ones, so it goes to Redis while any wait there. If Redis
+  is full, it waits until the older ones have been sent.
+- If neither memory nor Redis has room, the article stays in the feed log on disk and is read from there later. A slow
+  peer therefore never delays other peers.
+- If the peer has no backlog in Redis, articles that do not fit into its memory queue are dropped and counted.
+- The peer's checkpoint in the feed log advances only past articles that are finished or stored in Redis. After a
+  restart, all other articles are read from the feed log again.
+
+`Settler` handles the peer's replies, and drops articles.
 """
 
 import asyncio
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
-
-import structlog
 
 from forebay.outfeed.log.checkpoint import Checkpoint
 from forebay.outfeed.peering.drop_reasons import EXPIRED, WITHDRAWN
@@ -24,33 +24,34 @@ from forebay.outfeed.peering.parked_articles import ParkedArticles
 from forebay.outfeed.peering.peer_counters import PeerCounters, QueueOccupancy, RateMeter
 from forebay.outfeed.peering.peer_queue import PeerQueue, put_back
 from forebay.outfeed.peering.poison import PoisonDetector
-from forebay.outfeed.peering.provenance import foreign_seqs
-from forebay.outfeed.peering.reply_counter import ReplyCounter
+from forebay.outfeed.peering.settler import Settler
 from forebay.outfeed.peering.trimmer import BacklogTrimmer
 from forebay.outfeed.peering.withdrawals import Withdrawals
 from forebay.outfeed.sending.feed import Bodies, OnLoaded, Outcome
 from forebay.outfeed.sending.head_feed import without_bodies
-from forebay.outfeed.token import Token
-from forebay.spill import Dropped, Kind
+from forebay.outfeed.token import Token, total_size
+from forebay.spill import Dropped
 
 if TYPE_CHECKING:
     from forebay.outfeed.peering.backlog import Backlog
     from forebay.outfeed.peering.connection_pool import ConnectionPool
 
-log = structlog.stdlib.get_logger(__name__)
 CATCH_UP_BATCH = 1000
 """Number of records to read from the feed log at once."""
 BACKLOG_LOAD_POLLS = 30
-"""Seconds after a start for which `backlog_first` waits for Redis, which has older articles. It outlasts a lease."""
-DISCONNECT_REASON = "the connection broke at this article"
-"""Recorded in place of a reply when an article makes the peer drop the connection."""
+"""Seconds to wait after startup for the peer's Redis backlog to become readable.
+
+With `backlog_first`, new articles are not sent during this wait, so that they do not overtake the backlog. The time is
+long enough for a previous process's lease on the backlog to expire.
+"""
 
 
 class Peerfeed:
-    """Queues one peer's articles for its connections and records their outcomes.
+    """Queues the articles for one peer, and supplies them to that peer's connections.
 
-    While `live`, it receives each article on arrival. If neither the memory queue nor the backlog can take more, it
-    falls behind and later reads the feed log from `cursor` until it has caught up.
+    While `live` is true, new articles are queued as they arrive. If neither the memory queue nor the backlog in Redis
+    has room, `live` becomes false and new articles stay in the feed log on disk. They are later read from there,
+    starting at `cursor`, until the peer has caught up.
     """
 
     def __init__(
@@ -63,14 +64,13 @@ class Peerfeed:
         context: PeerContext,
         flow: FlowSettings,
     ) -> None:
-        """`number` is the peer's bit in the feed log's bitmaps."""
+        """Create a peerfeed. `number` is the peer's bit in the feed log's bitmaps."""
         self.name = name
         self.uid = uid
         self.number = number
         self.queue = queue
-        self.poison = poison
         self.counters = PeerCounters()
-        self.replies = ReplyCounter()
+        self.settler = Settler(self, poison, context)
         self.occupancy = QueueOccupancy()
         self.trimmer = BacklogTrimmer(self, context.now)
         self.withdrawals = Withdrawals(self)
@@ -78,7 +78,7 @@ class Peerfeed:
         self.pool: ConnectionPool
         self.backlog: Backlog
         self.cursor = context.feedlog.checkpoint(number) + 1
-        """The first feed log position that has not been dispatched."""
+        """The sequence number at which to continue reading the feed log when the peer has to catch up."""
         self.live = False
         self.rate = RateMeter()
         self._flow = flow
@@ -90,22 +90,14 @@ class Peerfeed:
         self._spilled: set[int] = set()
         self._polls_without_redis = 0
         self._awaits_backlog = self._log.count_owed(number) > self._log.count_owed(number, self.cursor)
-        """Whether articles of an earlier process are in Redis, which is expected to become readable."""
+        """Whether this process is still waiting for access to the backlog that its predecessor left in Redis."""
         self._behind = asyncio.Event()
-        self._handlers: dict[Outcome, Callable[[list[Token], str], None]] = {
-            Outcome.ACCEPTED: self._accepted,
-            Outcome.REFUSED: self._refused,
-            Outcome.REJECTED: self._rejected,
-            Outcome.DEFERRED: self._deferred,
-            Outcome.FAILED: self._failed,
-            Outcome.MISSING: self._missing,
-        }
         # Articles beyond the fan-out position are counted when they are offered.
         self.counters.offer(self._log.count_owed(number) - self._log.count_owed(number, context.fan_out.head))
 
     @property
     def checkpoint(self) -> int:
-        """The position up to which all of this peer's articles are settled or held by Redis."""
+        """The feed log sequence number up to which the peer's articles are finished or stored in Redis."""
         if len(self._window):
             position = self._window.low_water
         else:
@@ -120,18 +112,24 @@ class Peerfeed:
 
     @property
     def kept_bytes(self) -> int:
-        """Size of all articles that are kept for the peer, including its dead letters."""
+        """Total bytes of the stored articles that the peer still needs, including its dead letters."""
         return self._log.owed_bytes(self.number)
 
     @property
     def excess_bytes(self) -> int:
-        """Amount by which those articles exceed their size limit."""
+        """The number of bytes by which the peer's stored articles exceed the size limit of its backlog.
+
+        It is 0 or negative if they are within the limit.
+        """
         limit = self._flow.max_article_bytes
         return 0 if limit is None else self.kept_bytes - limit
 
     @property
     def earliest_arrival(self) -> int:
-        """Arrival time before which an article has expired, in milliseconds since the epoch; 0 without a limit."""
+        """The expiry cutoff in milliseconds since the epoch: articles that arrived earlier are too old to send.
+
+        It is 0 if the peer has no age limit.
+        """
         if self._flow.max_age is None:
             return 0
         return self._context.now() - int((self._flow.max_age + self._flow.delay) * 1000)
@@ -155,7 +153,7 @@ class Peerfeed:
 
     def offer(self, tokens: list[Token]) -> None:
         """Receive newly logged articles that are routed to this peer."""
-        self.counters.offer(len(tokens), _total_size(tokens))
+        self.counters.offer(len(tokens), total_size(tokens))
         if self.live and not self.queue.overflowing:
             self._dispatch(tokens)
         else:
@@ -163,7 +161,10 @@ class Peerfeed:
             self._behind.set()
 
     async def follow(self) -> None:
-        """Run forever, dispatching articles from the feed log whenever the peer is behind and has capacity."""
+        """Run the task that lets a peer catch up after it has fallen behind.
+
+        Whenever the peer's queues have room, it reads the missed articles from the feed log and queues them.
+        """
         while True:
             await self._behind.wait()
             self._behind.clear()
@@ -174,7 +175,10 @@ class Peerfeed:
                 await asyncio.sleep(0)
 
     def _retry_parked(self) -> None:
-        """Queue parked articles that are due, and leave room for new ones."""
+        """Queue the deferred articles that wait in the feed log and are due for a retry.
+
+        Only part of the memory queue is used for them, to leave room for new articles.
+        """
         if not (self.parked and self.pool.is_up and len(self.queue.fresh) <= self.queue.size // 2):
             return
         if tokens := self.unpark(max(1, min(CATCH_UP_BATCH, self.queue.size // 4)), self._context.now()):
@@ -183,13 +187,20 @@ class Peerfeed:
             self.pool.wake()
 
     def unpark(self, limit: int, now: int | None = None) -> list[Token]:
-        """Return up to `limit` parked articles to memory. With `now`, only those that are due."""
+        """Read up to `limit` deferred articles back from the feed log.
+
+        They were left there because Redis could not store them. If `now` is given, read only articles whose retry is
+        due by then.
+        """
         tokens = self.parked.take(limit, now)
         self._window.add([token.seq for token in tokens])
         return tokens
 
     def _catch_up(self) -> bool:
-        """Dispatch the next batch from the feed log, and return whether there may be more."""
+        """Read the next batch of the peer's articles from the feed log, and queue them for sending.
+
+        Return whether there may be more to read.
+        """
         fan_out_head, start = self._context.fan_out.head, self.cursor
         if self._delay.holds_all:
             return False
@@ -236,7 +247,7 @@ class Peerfeed:
             self._overflowed(len(self.queue.spilling) - spilling)
 
     def _queues_fresh(self) -> bool:
-        """Return whether new articles go to the memory queue rather than the backlog."""
+        """Return whether new articles should wait in the memory queue instead of going straight to Redis."""
         if not self._flow.keeps_backlog:
             return True
         if not self.pool.is_up:
@@ -248,22 +259,25 @@ class Peerfeed:
             self.counters.spooled["overflow" if self.pool.is_up else "sleeping"] += count
             self.backlog.wake()
         else:
-            self.discard(self.queue.take_spilling(len(self.queue.spilling)), "no-backlog")
+            self.settler.discard(self.queue.take_spilling(len(self.queue.spilling)), "no-backlog")
 
     def oldest_in_log(self) -> int | None:
-        """Return the arrival time of the first undispatched article, in milliseconds since the epoch."""
+        """Return the arrival time of the oldest article that is in the feed log but not yet queued, or None.
+
+        The time is in milliseconds since the epoch.
+        """
         fan_out_head = self._context.fan_out.head
         tokens = [] if self.live else self._log.read(self.cursor, 1, self.number)[0]
         return tokens[0].arrival if tokens and tokens[0].seq < fan_out_head else None
 
     def oldest_parked(self) -> int | None:
-        """Return the arrival time of the oldest parked article, in milliseconds since the epoch."""
+        """Return the arrival time of the oldest deferred article that waits in the feed log, in epoch milliseconds."""
         first = self.parked.first
         tokens = [] if first is None else self._log.read_each(self.number, [first])
         return tokens[0].arrival if tokens else None
 
     def undispatched(self, limit: int) -> list[Token]:
-        """Return up to `limit` of the first articles that wait only in the feed log."""
+        """Return up to `limit` of the peer's oldest articles that are in the feed log but not yet queued."""
         fan_out_head, position = self._context.fan_out.head, self.cursor
         while not self.live and position < fan_out_head:
             tokens, position = self._log.read(position, limit, self.number)
@@ -272,7 +286,10 @@ class Peerfeed:
         return []
 
     def spilled(self, limit: int) -> list[Token]:
-        """Return up to `limit` of the first articles that wait only in Redis, from their records in the feed log."""
+        """Return up to `limit` of the oldest articles in the peer's Redis backlog that are not also in memory.
+
+        They are looked up in the feed log, so this works while Redis is unavailable.
+        """
         position = 0
         while position < self.cursor:
             tokens, position = self._log.read(position, limit, self.number)
@@ -297,7 +314,11 @@ class Peerfeed:
         self.backlog.wake()
 
     def _waiting(self) -> int:
-        """Return the number of articles that could be sent now."""
+        """Return how many articles are waiting to be sent, which tells the pool whether it needs connections.
+
+        Articles within the peer's configured delay do not count. Deferred articles count only if nothing else is
+        waiting.
+        """
         held_back = self._log.count_owed(self.number, self.cursor) if self._delay.holds_some else 0
         queued = max(0, self.counters.queued - held_back)
         return queued or self.counters.deferred
@@ -309,33 +330,49 @@ class Peerfeed:
         return self._log.holds(self.number, seq)
 
     def logged(self, seq: int) -> bool:
-        """Return whether the article was dispatched from the feed log and is still owned by it."""
+        """Return whether an article is waiting or in flight for the peer without being safely in Redis.
+
+        The feed log then keeps track of the article. `seq` is its sequence number in that log.
+        """
         return seq in self._window or seq in self.parked
 
     def needs_all(self, seqs: list[int]) -> bool:
-        """Return whether `needs` is true for every article."""
+        """Return whether the peer still needs all of these articles."""
         return self._log.holds_all(self.number, seqs)
 
     def filter_logged(self, seqs: list[int]) -> set[int]:
-        """Return the articles for which `logged` is true."""
+        """Return the sequence numbers among `seqs` of unfinished articles that are not safely in Redis.
+
+        These articles were queued for the peer, and the feed log keeps track of them.
+        """
         logged = self._window.filter_pending(seqs)
         return logged.union(filter(self.parked.__contains__, seqs)) if self.parked else logged
 
     def mark_handed_off(self, seqs: Iterable[int]) -> None:
-        """Let the checkpoint pass these articles, which are settled or held by Redis."""
+        """Record that these articles are finished or stored in Redis.
+
+        The peer's checkpoint may then advance past them, so that a restart does not read them from the feed log again.
+        """
         self._window.done(seqs)
 
     def take_back(self, seqs: list[int]) -> None:
-        """Record that the feed log owns these articles again, because they lose their entries."""
+        """Make the feed log responsible for these unsent articles again, as they are being removed from Redis."""
         self._window.add(seqs)
 
     def skip_spilled(self, seqs: set[int]) -> None:
-        """Skip these articles when reading the feed log, because Redis already has them."""
+        """Set the articles to skip when the peer's queue is filled from the feed log.
+
+        They are already in the peer's backlog in Redis.
+        """
         self._spilled = seqs
 
     def dropped(self, dropped: Dropped, tokens: list[Token]) -> None:
-        """Release articles that a limit or a compaction removed and that have no other copy pending."""
-        self.drop_spilled(dropped.kind, tokens, dropped.reason)
+        """Count articles as dropped for this peer, because their Redis entries were dropped.
+
+        `dropped` gives the cause: a size limit, an age limit or a compaction. `tokens` must not include articles that
+        are still queued for the peer somewhere else.
+        """
+        self.settler.drop_spilled(dropped.kind, tokens, dropped.reason)
 
     async def trim(self) -> None:
         """Drop the articles that exceed the size limit or must make room on the disk."""
@@ -344,12 +381,12 @@ class Peerfeed:
 
     @property
     def next_flush(self) -> int:
-        """Number of the feed log flush that will make the releases so far durable."""
+        """Number of the next feed log flush, which records on disk that finished articles are not needed."""
         return self._log.next_flush
 
     @property
     def flushed(self) -> int:
-        """Number of the last completed flush."""
+        """The number of the feed log's last completed flush to disk. Flushes are numbered consecutively."""
         return self._log.flushed
 
     @property
@@ -358,13 +395,16 @@ class Peerfeed:
         return self.pool.is_up
 
     def refilled(self) -> None:
-        """Wake a connection, because the queue has tokens again."""
+        """Wake a connection, because the memory queue has articles to send again."""
         self.pool.wake()
 
     # The `ArticleSource` protocol
 
     def take(self, limit: int) -> list[Token]:
-        """Return the next tokens to send; none while Redis is behind with storing deferrals."""
+        """Remove and return up to `limit` articles for a connection to send.
+
+        The list is empty while deferred articles or dead letters pile up faster than Redis can store them.
+        """
         if self.backlog.congested:
             return []
         # A connection asks until it gets nothing, so most calls find the queue empty.
@@ -388,30 +428,44 @@ class Peerfeed:
         return tokens
 
     def _has_older_in_backlog(self) -> bool:
-        """Return whether articles that Redis cannot take have to wait for those that it has."""
+        """Return whether `backlog_first` is set and older articles from Redis still have to be sent.
+
+        If so, new articles must wait for them, even if Redis has no room for the new ones.
+        """
         has_readable = self.backlog.is_draining and self.backlog.has_unread
         return self._flow.backlog_first and (has_readable or bool(self.queue.resent))
 
     def _without_withdrawn(self, tokens: list[Token]) -> list[Token]:
-        """Drop the withdrawn articles that have returned to the queue since the last poll."""
+        """Drop the articles that were cancelled through the Withdraw RPC, and return the remaining ones.
+
+        This is checked before sending, because a cancelled article may have been requeued since the queue was last
+        cleaned.
+        """
         if not self.withdrawals:
             return tokens
         withdrawn, others = self.withdrawals.split(tokens)
         if withdrawn:
-            self.discard(withdrawn, WITHDRAWN)
+            self.settler.discard(withdrawn, WITHDRAWN)
         return others
 
     def _without_expired(self, tokens: list[Token]) -> list[Token]:
-        """Expire the articles that are too old. Redis knows only when an entry was last written."""
+        """Drop the articles that are older than the peer's age limit, and return the others.
+
+        The age limit on the Redis backlog is not enough, because it counts from when an entry was last written, and not
+        from the article's arrival.
+        """
         if self._flow.max_age is None:
             return tokens
         earliest = self.earliest_arrival
         if expired := [token for token in tokens if token.arrival < earliest]:
-            self.discard(expired, EXPIRED)
+            self.settler.discard(expired, EXPIRED)
         return [token for token in tokens if token.arrival >= earliest]
 
     def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:
-        """Load bodies in wire form; see `Feed.load`."""
+        """Return the data to send for these articles, or None if it must first be read from disk.
+
+        In that case, `on_loaded` receives the data later.
+        """
         loaded = self._context.bodies.load(
             tokens, lambda read: on_loaded(read if isinstance(read, Exception) else self._to_send(tokens, read))
         )
@@ -423,8 +477,16 @@ class Peerfeed:
         return without_bodies(bodies) if self._flow.headers_only else bodies
 
     def suspect(self, tokens: list[Token]) -> None:
-        """Record articles that fail while others succeed."""
-        self.poison.suspect(tokens)
+        """Mark articles as possible poison messages, because they failed while other articles succeeded."""
+        self.settler.poison.suspect(tokens)
+
+    def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
+        """Apply the peer's reply to some articles."""
+        self.settler.settle(outcome, tokens, reply)
+
+    def broke(self, token: Token) -> None:
+        """Handle an article that made the peer drop the connection."""
+        self.settler.broke(token)
 
     def requeue(self, tokens: list[Token]) -> None:
         """Return a closed connection's unanswered articles to the queue."""
@@ -442,138 +504,11 @@ class Peerfeed:
         self.backlog.wake()
 
     def disconnected(self) -> None:
-        """Spill the memory queue when the last connection closes. Tokens read from Redis are still stored there."""
+        """Handle the closing of the peer's last connection, by moving its memory queue to Redis.
+
+        Articles that were read back from Redis need not be moved, because their entries are still there.
+        """
         if self._flow.keeps_backlog:
             self.counters.spooled["on-close"] += len(self.queue.fresh)
             self.queue.spill_all()
             self.backlog.wake()
-
-    # Settling outcomes
-
-    def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
-        """Apply an outcome to the counters, the backlog, the feed log and the outcome log."""
-        if outcome is Outcome.MISSING and self.withdrawals:
-            tokens = self._without_withheld(tokens)
-            if not tokens:
-                return
-        self._handlers[outcome](tokens, reply)
-        self.replies.add(outcome, reply, len(tokens))
-        if reply:
-            self.counters.answers[reply[:3]] += len(tokens)
-        self._context.outcomes.add(self.name, outcome.value, reply, tokens)
-
-    def _without_withheld(self, tokens: list[Token]) -> list[Token]:
-        """Drop the articles whose bodies `load` has withheld, and return those whose bodies are really missing."""
-        withheld, others = self.withdrawals.split(tokens)
-        if withheld:
-            self.counters.lose(len(withheld), WITHDRAWN)
-            self._context.outcomes.add(self.name, "dropped", WITHDRAWN, withheld)
-            self._finish(withheld)
-        return others
-
-    def discard(self, tokens: list[Token], reason: str, kind: Kind = Kind.BACKLOG) -> None:
-        """Drop articles that were taken from memory, or that wait only in the feed log. `kind` gives their state."""
-        self.count_dropped(kind, tokens, reason)
-        self._finish(tokens)
-
-    def drop_spilled(self, kind: Kind, tokens: list[Token], reason: str) -> None:
-        """Drop articles whose entries are or were in a stream of this kind."""
-        foreign = foreign_seqs(self._log, self.number, tokens)
-        if tokens := self._log.release(self.number, [token for token in tokens if token.seq not in foreign]):
-            self.count_dropped(kind, tokens, reason)
-
-    def drop_unreadable(self, tokens: list[Token]) -> None:
-        """Drop packed articles whose records in the feed log are damaged, so that their message IDs are unknown."""
-        lost = self._log.release(self.number, tokens)
-        self._context.damage.add(self.name, messages=len(lost))
-        self.counters.drop(len(lost), "missing")
-        # Only an audit can tell which of them were deferred.
-        self.backlog.needs_audit = True
-        log.error("feed log records are damaged; dropping the articles", peer=self.name, articles=len(lost))
-
-    def count_dropped(self, kind: Kind, tokens: list[Token], reason: str) -> None:
-        """Count articles that are released without a reply. `kind` gives their state."""
-        if kind is Kind.DEFERRED:
-            self.counters.recall(len(tokens))
-        elif kind is Kind.DEAD:
-            self.counters.replay(len(tokens), _total_size(tokens))
-        if reason == EXPIRED:
-            self.counters.expire(len(tokens))
-        else:
-            self.counters.drop(len(tokens), reason)
-        self._context.outcomes.add(self.name, "expired" if reason == EXPIRED else "dropped", reason, tokens)
-
-    def _accepted(self, tokens: list[Token], reply: str) -> None:
-        self.counters.accept(len(tokens), _total_size(tokens))
-        self._answered(tokens)
-
-    def _refused(self, tokens: list[Token], reply: str) -> None:
-        self.counters.refuse(len(tokens), _total_size(tokens))
-        self._answered(tokens)
-
-    def _rejected(self, tokens: list[Token], reply: str) -> None:
-        self.counters.reject(len(tokens), _total_size(tokens))
-        if reply.startswith("431"):
-            log.warning(
-                "the peer answered TAKETHIS with 431; the article counts as rejected",
-                peer=self.name,
-                articles=len(tokens),
-                reply=reply,
-            )
-        self._answered(tokens)
-
-    def _answered(self, tokens: list[Token]) -> None:
-        self.poison.good_answer()
-        self._finish(tokens)
-
-    def _finish(self, tokens: list[Token]) -> None:
-        if self.withdrawals:
-            self.withdrawals.forget(tokens)
-        self.mark_handed_off([token.seq for token in self.backlog.finish(tokens)])
-        self._log.release(self.number, tokens)
-
-    def _missing(self, tokens: list[Token], reply: str) -> None:
-        self._context.damage.add(self.name, messages=len(tokens))
-        self.counters.lose(len(tokens), "missing")
-        names = [token.message_id.decode("ascii", "replace") for token in tokens[:10]]
-        log.error(
-            "article bodies are missing; dropping the articles", peer=self.name, articles=len(tokens), first=names
-        )
-        self._finish(tokens)
-
-    def _deferred(self, tokens: list[Token], reply: str) -> None:
-        retry, dead_letters = self.poison.deferred(tokens, self._context.now())
-        self._defer(retry)
-        self._dead_letter(dead_letters, reply)
-
-    def _failed(self, tokens: list[Token], reply: str) -> None:
-        retry, dead_letters = self.poison.failed(tokens)
-        self._defer(retry)
-        self._dead_letter(dead_letters, reply)
-        if self.poison.peer_is_failing:
-            self.pool.fail(f"the peer replies only with errors: {reply}")
-
-    def broke(self, token: Token) -> None:
-        """Defer or dead-letter an article that made the peer drop the connection, so that others can proceed."""
-        self.replies.add(Outcome.FAILED, DISCONNECT_REASON, 1)
-        self._context.outcomes.add(self.name, Outcome.FAILED.value, DISCONNECT_REASON, [token])
-        retry, dead_letters = self.poison.broke([token])
-        self._defer(retry)
-        self._dead_letter(dead_letters, DISCONNECT_REASON)
-
-    def _dead_letter(self, tokens: list[Token], reply: str) -> None:
-        if tokens and not self.backlog.takes_dead_letters:
-            self._defer(tokens)  # They keep their tries, so their next failure ends here again.
-        elif tokens:
-            log.warning("articles dead-lettered", peer=self.name, articles=len(tokens), reply=reply)
-            self.counters.dead_letter(len(tokens), _total_size(tokens))
-            self.backlog.dead_letter(tokens, reply)
-            self._context.outcomes.add(self.name, "dead-lettered", reply, tokens)
-
-    def _defer(self, tokens: list[Token]) -> None:
-        self.counters.defer(len(tokens), _total_size(tokens))
-        self.backlog.defer(tokens)
-
-
-def _total_size(tokens: Iterable[Token]) -> int:
-    return sum([token.size for token in tokens])

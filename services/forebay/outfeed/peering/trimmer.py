@@ -1,9 +1,9 @@
-"""Drops a peer's oldest articles, wherever they wait, to keep a size limit or to free disk space.
+"""Drops a peer's oldest waiting articles, to stay within a size limit or to free disk space.
 
-- Dead letters go first, because they are not sent anyway.
-- Articles in flight are never dropped, because their replies settle them.
-- Without Redis, articles are released in the feed log alone, so that the disk cannot fill. Their entries are skipped
-  when they are read, and an audit corrects the counters.
+- Dead letters are dropped first, because they would not be sent anyway.
+- Articles in flight are never dropped. The peer's reply decides what happens to them.
+- While Redis is unavailable, articles are only marked as unneeded in the feed log, so that the disk does not fill up.
+  Their Redis entries are skipped when they are read later, and a scan of Redis corrects the peer's counters.
 """
 
 from collections import deque
@@ -18,38 +18,51 @@ from forebay.outfeed.token import Token, read_token
 from forebay.spill import Kind
 
 FIRST_BATCH, MAX_BATCH = 16, 1000
-"""Articles to examine at once. A backlog that stays at its limit loses only a few each time."""
+"""The initial and the maximum number of articles that one step of trimming a backlog examines.
+
+The first step is small, because a backlog that stays at its size limit needs only a few articles dropped each time.
+"""
 MAX_LOG_BATCHES = 20
-"""Reads of the feed log in one call, which blocks the event loop."""
+"""Maximum number of feed log reads in one call, which blocks the event loop."""
 
 
 class TrimmedFeed(DeadLetterOwner, Protocol):
-    """The peerfeed, as seen by its trimmer."""
+    """The parts of a peer's feed that `BacklogTrimmer` uses to find and drop the oldest articles."""
 
     queue: PeerQueue
     parked: ParkedArticles
 
     def spilled(self, limit: int) -> list[Token]:
-        """Return up to `limit` of the first articles that wait only in Redis, from their records in the feed log."""
+        """Return up to `limit` of the oldest articles in the peer's Redis backlog that are not also in memory.
+
+        They are looked up in the feed log, so this works while Redis is unavailable.
+        """
 
     def undispatched(self, limit: int) -> list[Token]:
-        """Return up to `limit` of the first articles that wait only in the feed log."""
-
-    def discard(self, tokens: list[Token], reason: str, kind: Kind = Kind.BACKLOG) -> None:
-        """Drop articles that were taken from memory, or that wait only in the feed log."""
+        """Return up to `limit` of the peer's oldest articles that are in the feed log but not yet queued."""
 
 
 class BacklogTrimmer:
-    """Trims one peer's backlog. Articles in flight are never dropped."""
+    """Drops a peer's articles when its backlog exceeds its limits or the disk is nearly full.
+
+    Dead letters go first, then the oldest waiting articles. Articles that are being sent are never dropped.
+    """
 
     def __init__(self, feed: TrimmedFeed, now: Callable[[], int]) -> None:
         self.cutoff = 0
-        """Set to a feed log position to have the next trim drop the articles before it."""
+        """A feed log sequence number: the next trim drops all of the peer's articles before it.
+
+        It is set to free disk space, and is otherwise 0.
+        """
         self.dead_letters = DeadLetterTrimmer(feed, now)
         self._feed = feed
 
     async def trim(self) -> None:
-        """Drop what is due: dead letters, then the oldest. Call it from the drain task. Raises `SpillError`."""
+        """Drop articles until the peer is within its limits and any requested disk space is freed.
+
+        Dead letters are dropped first, then the oldest waiting articles. Call this from the task that runs
+        `Backlog.drain`. Raises `SpillError`.
+        """
         feed, cutoff = self._feed, self.cutoff
         await self.dead_letters.trim(cutoff)
         if not self._is_due:
@@ -59,14 +72,20 @@ class BacklogTrimmer:
         count = FIRST_BATCH
         while self._is_due and (dropped := await feed.backlog.spool.trim(self._count_entries, count)):
             tokens = [token for data in dropped.entries if (token := read_token(data))]
-            feed.drop_spilled(dropped.kind, [token for token in tokens if feed.backlog.lacks(token.seq)], self._reason)
+            feed.settler.drop_spilled(
+                dropped.kind, [token for token in tokens if feed.backlog.lacks(token.seq)], self._reason
+            )
             count = min(count * 4, MAX_BATCH)
         # A cutoff that was set meanwhile may not have been applied to Redis.
         if self._trim_local() and self.cutoff == cutoff:
             self.cutoff = 0
 
     def trim_without_redis(self) -> None:
-        """Drop the oldest articles that are due. Their entries stay in Redis, and are skipped when they are read."""
+        """Drop the peer's oldest articles to meet its size limit or free disk space, without using Redis.
+
+        The articles are only marked as unneeded in the feed log. Their Redis entries remain, and are skipped when they
+        are read later.
+        """
         feed = self._feed
         if not self._is_due:
             return
@@ -80,10 +99,13 @@ class BacklogTrimmer:
                 return
             # Only an audit can tell which of them were deferred or dead-lettered.
             feed.backlog.needs_audit = True
-            feed.drop_spilled(Kind.BACKLOG, tokens[:count], self._reason)
+            feed.settler.drop_spilled(Kind.BACKLOG, tokens[:count], self._reason)
 
     def _trim_local(self) -> bool:
-        """Drop what is due from memory and the feed log, which needs no Redis. Return False if more is left."""
+        """Drop the oldest articles that wait outside Redis, to meet the size limit or free disk space.
+
+        These are the articles in memory or only in the feed log. Return False if more must be dropped in a later call.
+        """
         feed = self._feed
         if not self._is_due:
             return True
@@ -96,17 +118,20 @@ class BacklogTrimmer:
             tokens = feed.undispatched(MAX_BATCH) if self._is_due else []
             if not (count := self._count(tokens)):
                 return True
-            feed.discard(tokens[:count], self._reason)
+            feed.settler.discard(tokens[:count], self._reason)
         return False
 
     def _trim_parked(self) -> bool:
-        """Drop the parked articles that are due. Return False if more is left."""
+        """Drop the oldest deferred articles that wait in the feed log, to meet the size limit or free disk space.
+
+        One call does a limited amount of work. Return False if more articles may have to be dropped.
+        """
         count = FIRST_BATCH
         for _ in range(MAX_LOG_BATCHES):
             tokens = self._feed.parked.take_oldest(count, self._count)
             if not tokens:
                 return True
-            self._feed.discard(tokens, self._reason, Kind.DEFERRED)
+            self._feed.settler.discard(tokens, self._reason, Kind.DEFERRED)
             count = min(count * 4, MAX_BATCH)
         return False
 
@@ -120,11 +145,11 @@ class BacklogTrimmer:
 
     def _trim_unwritten(self, kind: Kind) -> None:
         if tokens := self._feed.backlog.take_unwritten(kind, self._count):
-            self._feed.discard(tokens, self._reason, kind)
+            self._feed.settler.discard(tokens, self._reason, kind)
 
     def _trim_queue(self, queue: deque[Token]) -> None:
         if count := self._count(queue):
-            self._feed.discard(pop(queue, count), self._reason)
+            self._feed.settler.discard(pop(queue, count), self._reason)
 
     def _count_entries(self, entries: list[bytes]) -> int:
         # Dropping an unreadable or redundant entry frees nothing, but it must not shield those behind it.
@@ -132,7 +157,11 @@ class BacklogTrimmer:
         return self._count(token if token and lacks(token.seq) else None for token in map(read_token, entries))
 
     def _count(self, tokens: Iterable[Token | None]) -> int:
-        """Return how many of the first tokens are to be dropped."""
+        """Return how many articles at the start of `tokens` must be dropped.
+
+        That is enough to meet the peer's size limit, and includes all articles before `cutoff`, which are dropped to
+        free disk space.
+        """
         excess, count = self._feed.excess_bytes, 0
         for token in tokens:
             if token:

@@ -1,10 +1,13 @@
-"""Removes and counts one peer's withdrawn articles. The feed log has released them, so none is sent any more.
+"""Removes the articles that a Withdraw call has cancelled from one peer's queues, and counts them.
 
-Each is counted once, in the state in which it is found:
+The feed log already marks these articles as unneeded, so they will not be sent. Each is counted once, and is handled
+according to where it is:
 
-- A token in memory is removed at once.
-- An entry in Redis stays, and is skipped when it is read. Only a dead letter, which is never read, is deleted.
-- An article on a connection is counted when it returns, unless the peer's final reply settles it first.
+- An article that is queued in memory is removed at once.
+- An entry in Redis is left in place, and is skipped when it is read. A dead letter is deleted instead, because it would
+  never be read.
+- An article in flight is counted when its connection gives it back. If the peer sends a final reply first, that reply
+  counts instead.
 """
 
 import asyncio
@@ -13,7 +16,7 @@ from collections.abc import Iterable
 from typing import Protocol
 
 from forebay.outfeed.peering.backlog import Backlog
-from forebay.outfeed.peering.drop_reasons import WITHDRAWN
+from forebay.outfeed.peering.drop_reasons import WITHDRAWN, ArticleDropper
 from forebay.outfeed.peering.parked_articles import ParkedArticles
 from forebay.outfeed.peering.peer_counters import PeerCounters
 from forebay.outfeed.peering.peer_queue import PeerQueue, extract
@@ -25,53 +28,67 @@ PAGE = 1000
 
 
 class WithdrawalOwner(Protocol):
-    """The peerfeed, as seen by its withdrawals."""
+    """The parts of a peer's feed that `Withdrawals` uses to find and drop cancelled articles."""
 
     backlog: Backlog
     counters: PeerCounters
     parked: ParkedArticles
     queue: PeerQueue
 
-    def discard(self, tokens: list[Token], reason: str, kind: Kind = Kind.BACKLOG) -> None:
-        """Drop articles that were taken from memory, or that wait only in the feed log."""
-
-    def count_dropped(self, kind: Kind, tokens: list[Token], reason: str) -> None:
-        """Count articles that have been released."""
+    @property
+    def settler(self) -> ArticleDropper:
+        """The component that removes articles from the peer's feed unsent, and counts them as dropped."""
 
 
 class Withdrawals:
-    """The withdrawn articles of a peer that have not been counted yet. Usually there are none."""
+    """Removes the articles that were cancelled through the Withdraw RPC from one peer's queues.
+
+    It remembers each cancelled article until it has been removed and counted. Usually it is empty.
+    """
 
     def __init__(self, feed: WithdrawalOwner) -> None:
         self._feed = feed
         self._unfound: dict[int, Token] = {}
         self._maybe_dead: dict[int, Token] = {}
-        """Those that are not in memory, of a peer that has dead letters."""
+        """Cancelled articles that must still be looked for among the peer's dead letters, by sequence number.
+
+        They were not found in memory.
+        """
         self._sweeping = asyncio.Lock()
 
     def __bool__(self) -> bool:
         return bool(self._unfound)
 
     def add(self, tokens: Iterable[Token]) -> None:
-        """Note articles that have just been released. Call `settle` next."""
+        """Remember articles that were just cancelled through the Withdraw RPC.
+
+        Call `settle` afterward to remove them from the peer's queues.
+        """
         self._unfound.update((token.seq, token) for token in tokens)
 
     def forget(self, tokens: Iterable[Token]) -> None:
-        """Note that these articles have been counted."""
+        """Remove these articles from the set of cancelled articles that the peer still has to find and count."""
         for token in tokens:
             self._unfound.pop(token.seq, None)
 
     def split(self, tokens: list[Token]) -> tuple[list[Token], list[Token]]:
-        """Split tokens from memory or from a connection into the withdrawn ones and the others."""
+        """Split articles into those that a Withdraw call has cancelled and those that are still to be sent."""
         withdrawn = [token for token in tokens if token.seq in self._unfound]
         return withdrawn, [token for token in tokens if token.seq not in self._unfound]
 
     def withhold(self, tokens: Iterable[Token], bodies: Bodies) -> Bodies:
-        """Replace the bodies of withdrawn articles with None."""
+        """Replace the body of each article that a Withdraw call has cancelled with None, so it is not sent.
+
+        `bodies` and the result are in the same order as `tokens`.
+        """
         return [None if token.seq in self._unfound else body for token, body in zip(tokens, bodies, strict=True)]
 
     def settle(self) -> None:
-        """Remove and count those that are not on a connection, or on their way to Redis. Call it periodically."""
+        """Remove the articles that a Withdraw call has cancelled from the peer's queues, and count them.
+
+        Articles that are in flight to the peer, or are being written to Redis, cannot be removed yet. Call this
+        periodically to handle them later.
+        """
         if not self._unfound:
             return
         feed = self._feed
@@ -86,14 +103,14 @@ class Withdrawals:
             self._maybe_dead.update((token.seq, token) for token in stored)
             feed.backlog.wake()
         elif stored:
-            feed.count_dropped(Kind.BACKLOG, stored, WITHDRAWN)
+            feed.settler.count_dropped(Kind.BACKLOG, stored, WITHDRAWN)
 
     def _extract(self, queue: deque[Token]) -> list[Token]:
         return extract(queue, lambda token: token.seq in self._unfound)
 
     def _discard(self, kind: Kind, tokens: list[Token]) -> None:
         if tokens:
-            self._feed.discard(tokens, WITHDRAWN, kind)
+            self._feed.settler.discard(tokens, WITHDRAWN, kind)
 
     async def delete_dead_letters(self) -> None:
         """Delete the dead letters of withdrawn articles. Raises `SpillError`."""
@@ -111,4 +128,4 @@ class Withdrawals:
 
     def _count(self, kind: Kind, seqs: set[int]) -> None:
         if tokens := [token for seq in seqs if (token := self._maybe_dead.pop(seq, None))]:
-            self._feed.count_dropped(kind, tokens, WITHDRAWN)
+            self._feed.settler.count_dropped(kind, tokens, WITHDRAWN)

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from forebay.outfeed.peering.connection_pool import ConnectionPool, PoolSettings
+from forebay.outfeed.peering.connection_pool import ConnectionPool
 from forebay.outfeed.peering.connection_scaler import PERIOD, GrowthSettings
 from forebay.outfeed.peering.poison import MAX_TRACKED, DisconnectTracker
 from forebay.outfeed.sending.close_reason import CloseCause
@@ -15,33 +15,8 @@ from forebay.runtime.backoff import BackoffSettings
 from forebay.runtime.security.secret import Secret
 from support.common.eventually import eventually
 from support.common.fake_clock import FakeClock, settle
-from support.outfeed.recording_feed import RecordingFeed, tokens
-
-HOSTS = (("one.example", 119), ("two.example", 119), ("2001:db8::3", 433))
-RECONNECT = BackoffSettings(first=2.0, longest=16.0, jitter=0.0)
-
-
-class RecordingSource(RecordingFeed):
-    """Also records when the first connection opens and the last one closes."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.events: list[str] = []
-
-    def connected(self) -> None:
-        self.events.append("connected")
-
-    def disconnected(self) -> None:
-        self.events.append("disconnected")
-
-    def broke(self, token) -> None:
-        self.events.append(f"broke at {token.seq}")
-
-
-def settings(**changes):
-    return PoolSettings(
-        **{"hosts": HOSTS, "max_connections": 3, "reconnect": RECONNECT, "connection": ConnectionSettings(), **changes}
-    )
+from support.outfeed.connection_pools import HOSTS, RecordingSource, settings
+from support.outfeed.recording_feed import tokens
 
 
 @pytest.fixture

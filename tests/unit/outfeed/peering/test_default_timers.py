@@ -9,7 +9,7 @@ from forebay.outfeed.peering.connection_pool import ConnectionPool
 from forebay.outfeed.peering.peer_degradations import connection_failure
 from forebay.outfeed.peering.peer_options import _reconnect
 from support.common.fake_clock import FakeClock
-from unit.outfeed.peering.test_connection_pool import RecordingSource, settings
+from support.outfeed.connection_pools import RecordingSource, settings
 
 
 async def test_peer_is_reported_after_ten_seconds_and_retried_every_five_minutes(fake_connections):

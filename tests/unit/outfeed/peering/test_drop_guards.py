@@ -11,8 +11,8 @@ from forebay.outfeed.sending.feed import Outcome
 from forebay.runtime.errors import UnavailableError
 from forebay.spill import DeadLetter, Kind, SpillUnavailableError
 from support.outfeed.feed_logs import message_id, token
+from support.outfeed.flow_settings import configure
 from support.outfeed.peerfeed_harness import MIN_DEFERRED_AGE
-from unit.outfeed.peering.test_trimmer import configure
 
 
 def owed(peer):
@@ -21,7 +21,8 @@ def owed(peer):
 
 def set_age_of_article(peer, seq, seconds):
     """Stop the clock at that time after the article's arrival."""
-    peer.feed._context = replace(peer.feed._context, now=lambda: token(seq, seq).arrival + int(seconds * 1000))
+    context = replace(peer.feed._context, now=lambda: token(seq, seq).arrival + int(seconds * 1000))
+    peer.feed._context = peer.feed.settler._context = context
 
 
 async def send(peer, count, outcome):
@@ -35,7 +36,7 @@ async def send(peer, count, outcome):
 @pytest.fixture
 async def failed(peer):
     """A peer whose articles 0 to 2 are dead letters."""
-    peer.feed.poison.limits = DeadLetterPolicy(failures=1)
+    peer.feed.settler.poison.limits = DeadLetterPolicy(failures=1)
     await send(peer, 3, Outcome.FAILED)
     return peer
 
@@ -54,7 +55,7 @@ async def test_only_dead_letters_that_arrived_before_the_age_limit_expire(failed
 
 
 async def test_only_deferrals_beyond_their_age_limit_are_dead_lettered(peer):
-    peer.feed.poison.limits = DeadLetterPolicy(deferral_age=10)
+    peer.feed.settler.poison.limits = DeadLetterPolicy(deferral_age=10)
     set_age_of_article(peer, 1, 10)
     await send(peer, 3, Outcome.DEFERRED)
     assert (peer.spilled(Kind.DEAD), peer.spilled(Kind.DEFERRED)) == ([0], [1, 2])

@@ -161,7 +161,7 @@ async def test_limits_apply_while_redis_refuses_even_a_lease(peer, monkeypatch):
 async def failing(peer, monkeypatch):
     """A connected peer that dead-letters each deferred article, on a full Redis that takes 4 dead letters."""
     monkeypatch.setattr(backlog, "FORCED_DEAD_LETTERS", 4)
-    peer.feed.poison.limits = DeadLetterPolicy(deferrals=1)
+    peer.feed.settler.poison.limits = DeadLetterPolicy(deferrals=1)
     peer.up()
     await peer.run_until_idle()
     peer.redis.room = 0

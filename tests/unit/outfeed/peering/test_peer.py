@@ -130,7 +130,7 @@ async def test_changed_options_reach_the_queue_backlog_spool_and_pool(peer, fake
     )
     peer.change(changed)
     assert (peer.feed.queue.size, peer.feed.queue.spill_fraction) == (30, 0.2)
-    assert peer.feed.poison.limits == DeadLetterPolicy(9, 8)
+    assert peer.feed.settler.poison.limits == DeadLetterPolicy(9, 8)
     assert peer.backlog.deferral_backoff.first == 50
     assert peer.spool.settings.rotate_bytes == 1_000_000
     assert peer.pool.settings.connection.window == 5

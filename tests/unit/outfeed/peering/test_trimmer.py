@@ -9,16 +9,10 @@ from forebay.outfeed.peering import dead_letters
 from forebay.outfeed.peering.loss_reporter import REPORT_SECONDS, LossReporter
 from forebay.outfeed.sending.feed import Outcome
 from forebay.spill import Entry, Kind
+from support.outfeed.flow_settings import configure
 from support.outfeed.peerfeed_harness import MIN_DEFERRED_AGE
 
 THREE_ARTICLES = 3500
-
-
-async def configure(peer, **changes):
-    peer.feed.flow = replace(peer.feed.flow, **changes)
-    for _ in range(2):
-        peer.feed.poll()
-        await peer.run_until_idle()
 
 
 async def in_redis(peer):
@@ -122,7 +116,7 @@ async def test_byte_limit_does_not_drop_articles_in_flight(peer):
 
 @pytest.mark.parametrize("restart", ["stop", "crash"])
 async def test_byte_counts_survive_a_restart_with_dead_letters_counted_separately(peer, restart):
-    peer.feed.poison.limits = replace(peer.limits, failures=1)
+    peer.feed.settler.poison.limits = replace(peer.limits, failures=1)
     await in_memory(peer)
     peer.take(3)
     peer.settle(Outcome.ACCEPTED, [0])
@@ -141,7 +135,7 @@ async def test_byte_counts_survive_a_restart_with_dead_letters_counted_separatel
 @pytest.fixture
 async def failed(peer):
     """A peer whose articles 1 to 3 are dead letters, while 0 is deferred, and 4 and 5 are queued."""
-    peer.feed.poison.limits = replace(peer.limits, failures=1)
+    peer.feed.settler.poison.limits = replace(peer.limits, failures=1)
     await in_memory(peer)
     peer.take(4)
     peer.settle(Outcome.DEFERRED, [0])
@@ -179,7 +173,7 @@ async def test_entry_limit_covers_dead_letters(failed):
 
 @pytest.mark.parametrize("outcome", [Outcome.FAILED, Outcome.DEFERRED])
 async def test_size_limit_covers_failed_articles_that_cannot_be_written_to_redis(peer, outcome):
-    peer.feed.poison.limits = replace(peer.limits, failures=1)
+    peer.feed.settler.poison.limits = replace(peer.limits, failures=1)
     peer.redis.unavailable = True
     await in_memory(peer)
     peer.take(4)
