@@ -3,7 +3,7 @@
 import pytest
 
 from support.common.eventually import eventually
-from support.kube.operator_namespace import OperatorNamespace
+from support.kube.operator_namespace import QUICKSTART, OperatorNamespace, read_manifests
 from support.outfeed.examples import example_articles
 
 pytestmark = pytest.mark.slow
@@ -31,6 +31,9 @@ async def warnings(cluster: OperatorNamespace) -> list[str]:
 
 
 async def test_the_quick_start_gets_ready_and_feeds_its_peers(cluster: OperatorNamespace):
+    # An Outfeed that starts before its Valkey server reports that outage, so the server has to start first.
+    await cluster.apply(*(body for body in read_manifests(QUICKSTART) if body["kind"] == "Spill"))
+    await cluster.until_ready()
     await cluster.apply_quickstart()
     await cluster.until_ready()
     assert await warnings(cluster) == []
