@@ -10,7 +10,10 @@ from typing import Any
 DUE, TRIGGER, GENERATION = "forebay.dev/due", "forebay.dev/trigger", "forebay.dev/generation"
 """Annotations from which a run is reconstructed from its Job or SparkApplication."""
 PACK_ONLY = "forebay.dev/pack-only"
-"""The annotation for `Run.pack_only`. It is no trigger of its own, which older operators could not read."""
+"""The annotation that marks a run which only compresses backlogs, and enforces no age or size limits.
+
+This is a separate annotation, and not a new `Trigger` value, because older operators could not parse such a value.
+"""
 
 FORMAT = "%Y-%m-%dT%H:%M:%SZ"
 
@@ -21,7 +24,10 @@ class Trigger(StrEnum):
     SCHEDULE = "Schedule"
     THRESHOLD = "Threshold"
     CHANGE = "Change"
-    """A change to a spec that has neither a schedule nor a threshold."""
+    """The Compaction was created or its spec changed.
+
+    This starts a run if the spec has no schedule and no threshold.
+    """
     CONTINUOUS = "Continuous"
     """The start or restart of a continuous archive."""
 
@@ -30,23 +36,23 @@ class State(StrEnum):
     """The state of a run."""
 
     PENDING = "Pending"
-    """No controller has picked it up yet."""
+    """No controller has picked up the run yet."""
     STARTING = "Starting"
-    """Waiting for the driver."""
+    """The run is waiting for its driver pod."""
     RUNNING = "Running"
     RETRYING = "Retrying"
     """An attempt failed and another will follow."""
     SUBMISSION_FAILED = "SubmissionFailed"
     """The Spark operator could not create the driver and is retrying."""
     SUSPENDED = "Suspended"
-    """Its Job or SparkApplication was suspended."""
+    """The run's Job or SparkApplication was suspended."""
     UNKNOWN = "Unknown"
     """The Spark operator reports an unknown or unrecognized state."""
     SUCCEEDED = "Succeeded"
     FAILED = "Failed"
     OVERDUE = "DeadlineExceeded"
     CANCELLED = "Cancelled"
-    """Its Job or SparkApplication, or the driver of a continuous run, was deleted before it finished."""
+    """The run's Job or SparkApplication, or the driver of a continuous run, was deleted before it finished."""
 
     @classmethod
     def _missing_(cls, value: object) -> "State":
@@ -72,7 +78,7 @@ class Run:
     """One run of a Compaction."""
 
     name: str
-    """Name of its SparkApplication or Job."""
+    """Name of the run's SparkApplication or Job."""
     trigger: Trigger
     generation: int
     due: datetime
@@ -83,15 +89,21 @@ class Run:
     ended: datetime | None = None
     attempts: int = 0
     message: str = ""
-    """The reason why it failed or is stuck."""
+    """The reason why the run failed or is stuck."""
     figures: Mapping[str, Any] = field(default_factory=dict)
     """The statistics that the job reported."""
     failures: tuple[str, ...] = ()
-    """The items that the job did not process, each with the reason."""
+    """The error messages of the run's Spark job.
+
+    Each names something that the job could not process, such as a backlog or a file, and gives the reason.
+    """
     failures_left: int = 0
-    """Number of further failures that are not listed."""
+    """The number of failures that were left out of `failures` to keep that list short."""
     pack_only: bool = False
-    """Whether it was started because the Spill was filling, and so applies no limits."""
+    """Whether the run only compresses backlog entries, and does not enforce the age and size limits.
+
+    The operator starts such a run when the Spill (the Redis overflow store) is filling up.
+    """
 
     @classmethod
     def from_status(cls, body: Mapping[str, Any]) -> "Run":
@@ -146,9 +158,9 @@ def newest_first(runs: Iterable[Run]) -> list[Run]:
     return sorted(runs, key=lambda run: (run.created, run.name), reverse=True)
 
 
-def format_time(parse_time: datetime) -> str:
+def format_time(moment: datetime) -> str:
     """Format a time as Kubernetes does: UTC, in whole seconds."""
-    return parse_time.astimezone(UTC).strftime(FORMAT)
+    return moment.astimezone(UTC).strftime(FORMAT)
 
 
 def parse_optional_time(text: str | None) -> datetime | None:
@@ -165,10 +177,13 @@ class RunCounts:
     last_success: datetime | None = None
     """End time of the latest successful run, if any is known."""
     figures: Mapping[str, Any] = field(default_factory=dict)
-    """The statistics of the latest run that has reported any."""
+    """The most recent statistics from the Compaction's Spark jobs. A run without statistics does not replace them."""
 
     def note(self, before: Iterable[Run], after: Iterable[Run]) -> None:
-        """Count the runs that finished between two versions of the status."""
+        """Update the counters with the runs that have just finished.
+
+        `before` and `after` are the runs in the Compaction's old and new status.
+        """
         known = {run.name for run in before if run.state.is_final}
         for run in reversed(newest_first(after)):
             self.figures = run.figures or self.figures

@@ -1,8 +1,12 @@
 """Five-field cron schedules in a time zone, with explicit handling of daylight saving time.
 
-When clocks go back, an hour repeats: a schedule with specific hours fires in it once, an hourly schedule twice. When
-clocks go forward, an hour is skipped: the former fires an hour later, the latter omits that hour. croniter is used only
-on naive local times, so that these rules are ours.
+When clocks go back, one hour occurs twice. A schedule that names specific hours fires once in that hour, and an hourly
+schedule fires twice.
+
+When clocks go forward, one hour is skipped. A schedule that names that hour fires an hour later, and an hourly schedule
+leaves the hour out.
+
+The croniter library only gets local times without a time zone, so that its own rules for these cases do not apply.
 """
 
 from collections.abc import Iterator
@@ -16,7 +20,7 @@ from croniter import croniter
 EVERY_HOUR = ("@hourly", "*")
 """Prefixes of the hour field of a schedule that fires every hour."""
 MAX_CLOCK_SHIFT = timedelta(hours=3)
-"""No time zone transition moves the clock by more."""
+"""The largest amount by which a time zone transition can move the clock."""
 SECOND = timedelta(seconds=1)
 
 
@@ -25,13 +29,13 @@ class ScheduleError(ValueError):
 
 
 class WallClock(Protocol):
-    """An iterator over a schedule's naive local times."""
+    """An iterator over the times at which a cron expression fires. The times are local and have no time zone."""
 
     def get_next(self, kind: type[datetime]) -> datetime:
-        """Return the next time."""
+        """Advance to the next local time that matches the cron expression, and return it."""
 
     def get_prev(self, kind: type[datetime]) -> datetime:
-        """Return the previous time."""
+        """Go back to the previous local time that matches the cron expression, and return it."""
 
 
 @dataclass(frozen=True)
@@ -50,7 +54,7 @@ class Schedule:
         """Return the first scheduled time later than `after`."""
         here = self._wall(after)
         wall = self._clock(here).get_next(datetime)
-        if self._is_steady(after, here - MAX_CLOCK_SHIFT, wall):
+        if self._has_same_offset(after, here - MAX_CLOCK_SHIFT, wall):
             return self._moment(wall)
         clock = self._clock(here - MAX_CLOCK_SHIFT)
         found: list[datetime] = []
@@ -63,7 +67,7 @@ class Schedule:
         """Return the latest scheduled time at or before `now`."""
         here = self._wall(now)
         wall = self._clock(here + SECOND).get_prev(datetime)
-        if self._is_steady(now, here + MAX_CLOCK_SHIFT, wall):
+        if self._has_same_offset(now, here + MAX_CLOCK_SHIFT, wall):
             return self._moment(wall)
         clock = self._clock(here + MAX_CLOCK_SHIFT)
         found: list[datetime] = []
@@ -79,8 +83,8 @@ class Schedule:
     def _wall(self, moment: datetime) -> datetime:
         return moment.astimezone(self.zone).replace(tzinfo=None, microsecond=0, fold=0)
 
-    def _is_steady(self, moment: datetime, *walls: datetime) -> bool:
-        """Return whether all `walls` have the same UTC offset as `moment`."""
+    def _has_same_offset(self, moment: datetime, *walls: datetime) -> bool:
+        """Return whether all the local times in `walls` have the same UTC offset as `moment`."""
         offset = moment.astimezone(self.zone).utcoffset()
         return all(wall.replace(tzinfo=self.zone, fold=fold).utcoffset() == offset for wall in walls for fold in (0, 1))
 
@@ -88,7 +92,10 @@ class Schedule:
         return wall.replace(tzinfo=self.zone, fold=fold).astimezone(UTC)
 
     def _moments(self, wall: datetime) -> Iterator[datetime]:
-        """Yield the instants at which a local time fires: one, except around a transition."""
+        """Yield the absolute times at which the schedule fires for the local time `wall`.
+
+        There is normally one. Around a daylight saving change, an hourly schedule can have none or two.
+        """
         first, second = self._moment(wall), self._moment(wall, fold=1)
         is_missing = first > second
         if not (is_missing and self._is_hourly):

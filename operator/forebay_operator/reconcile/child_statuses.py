@@ -26,38 +26,53 @@ from forebay_operator.teams.admission import not_granted
 StatusFunction = Callable[[Body, Sequence[PodView], datetime, ResourceIssue | None], Body]
 
 BATCH = 50
-"""Number of statuses after which newer observations and other tasks get their turn."""
+"""Maximum number of child resources whose statuses are written in one batch.
+
+Between batches, other tasks can run, and newer data from the service's pods is picked up.
+"""
 REST_FACTOR = 20
 MAX_REST_SECONDS = 30.0
-"""After a pass over all children, the next one waits for that multiple of its CPU time, up to this limit."""
+"""Maximum pause in seconds between two passes that recompute the statuses of all of a service's children.
+
+Below this limit, the pause is `REST_FACTOR` times the CPU time of the last pass.
+"""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 @dataclass(frozen=True)
 class ChildReport:
-    """An observation of a service, from which the statuses of its children follow."""
+    """The data from which the statuses of a service's child resources, such as StoreQueues, are computed.
+
+    It includes what the service's pods reported and the problems that the operator found.
+    """
 
     service: Body | None
     children: Sequence[Body]
     views: Sequence[PodView]
     issues: Mapping[Identity, ResourceIssue]
     shared: ResourceIssue | None
-    """The issue of every child that has none of its own."""
+    """A problem that affects all child resources of the service, or None.
+
+    A child that has a problem of its own reports that problem in its place.
+    """
     functions: Mapping[str, StatusFunction]
-    """By the child's kind."""
+    """The function that computes a child's status, by the child's kind."""
     pod_cause: str = ""
-    """Why a pod of the service does not run, if Kubernetes knows."""
+    """The reason that Kubernetes gives for a pod of the service not running, or an empty string."""
 
     def status_of(self, child: Body, settings: Settings, now: datetime) -> Body:
-        """Return a child's status. A namespace without a grant learns nothing about the service."""
+        """Return a child resource's status. It reveals nothing about the service to a namespace that has no access."""
         status = self._own_status(child, settings, now)
         if self.pod_cause:
             status["conditions"] = list(map(self._with_pod_cause, status["conditions"]))
         return status
 
     def _with_pod_cause(self, condition: Body) -> Body:
-        """A team cannot read the conditions of a shared Store, so say what the service waits for."""
+        """Add the reason why the service's pod is not running to a child resource's ServiceNotReady condition.
+
+        The usual message refers users to the service's own conditions. Users in another namespace may not read those.
+        """
         if (condition["type"], condition["reason"]) != ("Ready", "ServiceNotReady"):
             return condition
         return condition | {"message": f"waiting for the service: {self.pod_cause}"}
@@ -84,23 +99,39 @@ class ChildReport:
 
 @dataclass
 class Backlog:
-    """The children of one service whose status is due. A child that has changed is another object."""
+    """The pending status updates for the child resources of one service, such as its queues.
+
+    A child counts as changed if its manifest is no longer the same Python object.
+    """
 
     report: ChildReport
     children: dict[Identity, Body] = field(default_factory=dict)
     changed: dict[Identity, None] = field(default_factory=dict)
-    """These come first."""
+    """The child resources that have changed, as an ordered set.
+
+    Their statuses are written before those of unchanged children.
+    """
     applying: set[Identity] = field(default_factory=set)
-    """Those that wait for the service, and therefore for the next report."""
+    """The child resources whose status says that the service is still applying them.
+
+    Their statuses are computed again after the next observation of the service.
+    """
     remaining: dict[Identity, None] = field(default_factory=dict)
-    """The rest of the current pass over all children, which finds changes in the pods."""
+    """The child resources that the current pass has not processed yet.
+
+    A pass recomputes the status of every child, to pick up changes in what the pods report.
+    """
     needs_pass: bool = False
     pass_seconds: float = 0.0
-    """CPU time of the current or last pass."""
+    """CPU seconds spent on recomputing the status of every child resource, in the current or most recent pass."""
     updated: asyncio.Event = field(default_factory=asyncio.Event)
 
     def update(self, report: ChildReport) -> None:
-        """Replace the observation, and note which children differ from the previous one."""
+        """Store a newer `ChildReport` for the service.
+
+        Child resources that have changed since the previous report are added to `changed`, so that their statuses are
+        written first.
+        """
         children = {identity_of(child): child for child in report.children}
         due = {identity for identity, child in children.items() if self.children.get(identity) is not child}
         due |= self.applying
@@ -113,13 +144,16 @@ class Backlog:
         self.updated.set()
 
     def start_pass(self) -> None:
-        """Make every child due."""
+        """Mark every child resource of the service as needing its status recomputed."""
         self.remaining = dict.fromkeys(self.children)
         self.needs_pass = False
         self.pass_seconds = 0.0
 
     def take(self, due: dict[Identity, None]) -> list[Body]:
-        """Remove a batch from `changed` or `remaining`, and return those children that still exist."""
+        """Remove the next batch of child resources from the pending set `due`, and return their manifests.
+
+        Children that were deleted, or are being deleted, are left out of the result.
+        """
         batch = list(islice(due, BATCH))
         for identity in batch:
             del due[identity]
@@ -127,20 +161,27 @@ class Backlog:
 
 
 class ChildStatuses:
-    """Writes each status from the latest report of its service. A failed write is repeated after the next report."""
+    """Writes the statuses of child resources, such as queues, in the background.
+
+    Each status is computed from the latest observation of the child's service. A failed write is retried after the next
+    observation.
+    """
 
     def __init__(self, writer: StatusWriter, settings: Settings, now: Callable[[], datetime]) -> None:
         self._writer = writer
         self._settings = settings
         self._now = now
         self._backlogs: dict[Key, Backlog] = {}
-        self._unserved: asyncio.Queue[tuple[Key, Backlog]] = asyncio.Queue()
+        self._new_backlogs: asyncio.Queue[tuple[Key, Backlog]] = asyncio.Queue()
 
     def submit(self, key: Key, report: ChildReport) -> None:
-        """Queue the statuses of a service's children."""
+        """Schedule the status updates of a service's child resources.
+
+        They are computed from `report` and written in the background.
+        """
         if key not in self._backlogs:
             self._backlogs[key] = Backlog(report)
-            self._unserved.put_nowait((key, self._backlogs[key]))
+            self._new_backlogs.put_nowait((key, self._backlogs[key]))
         self._backlogs[key].update(report)
 
     def forget(self, key: Key) -> None:
@@ -153,11 +194,11 @@ class ChildStatuses:
         """Write statuses until cancelled. Each service has its own task, so that a slow one delays no other."""
         async with asyncio.TaskGroup() as tasks:
             while True:
-                key, backlog = await self._unserved.get()
+                key, backlog = await self._new_backlogs.get()
                 tasks.create_task(self._serve(key, backlog), name=f"statuses {key}")
 
     async def flush(self) -> None:
-        """Write all due statuses at once, in place of `run`."""
+        """Write all pending statuses of child resources now. Use this when the background task `run` is not running."""
         for backlog in list(self._backlogs.values()):
             if backlog.needs_pass:
                 backlog.start_pass()
@@ -181,7 +222,10 @@ class ChildStatuses:
                     await backlog.updated.wait()
 
     async def _advance(self, backlog: Backlog) -> None:
-        """Write a batch of changed children, and one of the current pass."""
+        """Write up to two batches of statuses for a service's child resources.
+
+        The first batch has children that have changed. The second continues the periodic refresh of all children.
+        """
         try:
             await self._write(self._due(backlog, backlog.changed))
             started = time.thread_time()
@@ -195,7 +239,10 @@ class ChildStatuses:
         await asyncio.sleep(0)
 
     def _due(self, backlog: Backlog, identities: dict[Identity, None]) -> list[tuple[Body, Body]]:
-        """Return those children of the next batch whose status has to be written, with that status."""
+        """Take the next batch of child resources from `identities`, and compute their statuses.
+
+        Return (resource, new status) pairs for those whose status has to be written.
+        """
         now = self._now()
         due = []
         for child in backlog.take(identities):
@@ -214,5 +261,5 @@ class ChildStatuses:
     async def _write(self, due: Sequence[tuple[Body, Body]]) -> None:
         # The administrator of another namespace must not be able to fill the log.
         with suppress(ForbiddenError, InvalidError):
-            await self._writer.write_all(each for each in due if is_foreign(each[0]))
-        await self._writer.write_all(each for each in due if not is_foreign(each[0]))
+            await self._writer.write_all(pair for pair in due if is_foreign(pair[0]))
+        await self._writer.write_all(pair for pair in due if not is_foreign(pair[0]))

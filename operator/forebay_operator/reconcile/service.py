@@ -67,29 +67,38 @@ class ObservedService:
 
     service: Body
     children: Sequence[Body] = ()
-    """Without those that a bulk apply has postponed."""
+    """The resources that belong to the service, such as its queues and users.
+
+    If many were created at once, those that wait for a later batch are left out.
+    """
     workload: Workload = field(default_factory=Workload)
     clients: Sequence[PodClient] = ()
     views: Sequence[PodView] = ()
     revision: int = 0
     issue: ResourceIssue | None = None
-    """The problem that blocked the reconcile."""
+    """The problem that kept the service's last reconcile from completing, or None."""
     child_issues: dict[Identity, ResourceIssue] = field(default_factory=dict)
-    """Problems with the Secret or the grant of a child."""
+    """The problems of individual child resources, such as a missing Secret or a missing permission to use the Store."""
     warnings: Sequence[ResourceIssue] = ()
-    """Problems that make the service Degraded and block nothing."""
+    """Problems that set the service's Degraded condition but do not stop its reconcile."""
     is_volume_recorded: bool = False
     unused_volumes: Sequence[str] = ()
     is_held: bool = False
-    """Whether a change of the spec is held back until it is safe."""
+    """Whether the operator is delaying a spec change that is not safe yet, such as a reduction of a Store's mirrors."""
     foreign: ForeignChildren = field(default_factory=ForeignChildren)
     user_secrets: dict[str, WrittenSecret] = field(default_factory=dict)
     admission: Admission | None = None
     grace: Grace = field(default_factory=Grace)
     division: Division = field(default_factory=Division)
-    """The last one that was published."""
+    """Records which new queues and users the last published configuration included, and which it postponed.
+
+    A Store adds many new resources in batches.
+    """
     stated: Composition | None = None
-    """What its resources and Secrets said, from which the next reconcile takes all that is unchanged."""
+    """The configuration that was last built from the service's resources and Secrets.
+
+    The next reconcile reuses the entries that have not changed.
+    """
 
 
 class ServiceReconciler(Generic[S]):
@@ -127,7 +136,7 @@ class ServiceReconciler(Generic[S]):
             await self._exports.delete_all(key)
             return await self._orphaned(key, children)
         self._context.known.add(key)
-        observed = replace(self._continued(key, body, children), foreign=foreign)
+        observed = replace(self._next_state(key, body, children), foreign=foreign)
         proceed = self._inactive if is_terminating(body) or is_paused(body) else self._present
         return await proceed(key, observed, stored, depth)
 
@@ -143,12 +152,15 @@ class ServiceReconciler(Generic[S]):
         finally:  # The status comes last, so that no revocation depends on it.
             status = paused_status(body, self._context.now())
             await self._context.statuses.write(body, await self._with_refused_clients(observed, status))
-        if refused := [each for each in observed.children if identity_of(each) in observed.child_issues]:
+        if refused := [child for child in observed.children if identity_of(child) in observed.child_issues]:
             self._report_children(key, body, refused, observed.views, observed.child_issues, None)
         return Outcome.OK
 
     async def report_inaccessible(self, key: Key) -> Outcome:
-        """Tell the children in other namespaces that the operator cannot read their Store."""
+        """Update the statuses of a Store's child resources in other namespaces when the Store cannot be read.
+
+        This happens if the operator has no access to the Store's namespace.
+        """
         return await self._orphaned(key, (await list_foreign_children(self._context, key, None, dict)).current)
 
     async def _present(self, key: Key, observed: ObservedService, stored: StoredConfig, depth: Depth) -> Outcome:
@@ -165,7 +177,10 @@ class ServiceReconciler(Generic[S]):
     async def _publish_accepted(
         self, key: Key, observed: ObservedService, stored: StoredConfig, depth: Depth
     ) -> tuple[S, list[ResourceIssue]]:
-        """Publish the present configuration, and return the service as it is configured, and warnings."""
+        """Build the configuration of a valid service, save it, and send it to the pods.
+
+        Return the service resource without any spec changes that had to be delayed, and a list of warnings.
+        """
         context = self._context
         check_allowed(observed.service, context.settings)
         service: S = parse_resource(observed.service, self._kind.model)
@@ -200,7 +215,10 @@ class ServiceReconciler(Generic[S]):
         return service, warnings + (admission.warnings if admission else [])
 
     async def _divide(self, sources: ConfigSources, observed: ObservedService, stored: StoredConfig) -> Division:
-        """Return which new children of a Store wait. Without a configuration that its pods confirm, none does."""
+        """Decide which new child resources of a Store to postpone during a bulk apply.
+
+        None are postponed if the Store has no pods, or if a pod has a newer revision than the stored configuration.
+        """
         # A pod that is ahead of the stored configuration may already serve the children that seem new.
         is_current = bool(observed.views) and all(view.revision <= stored.revision for view in observed.views)
         if self._kind.kind is not STORE or stored.composition is None or not is_current:
@@ -208,7 +226,10 @@ class ServiceReconciler(Generic[S]):
         return await asyncio.to_thread(divide, sources, stored.composition, observed.division)
 
     async def _publish_held(self, observed: ObservedService, stored: StoredConfig, depth: Depth) -> None:
-        """Publish the stored configuration of a paused or blocked service, less the access that has been removed."""
+        """Update the pods of a service that is paused or blocked by an error, so that revocations still take effect.
+
+        The pods get the last saved configuration, without any access that the user has revoked since.
+        """
         running = stored.manifests().get(identity_of(observed.service))
         if not (running and stored.composition and stored.revision):
             return
@@ -245,12 +266,19 @@ class ServiceReconciler(Generic[S]):
         depth: Depth,
         trusted: bytes | None,
     ) -> Composition:
-        """Compose a configuration. `trusted` is None for a held service, for which nothing is written or reported."""
+        """Build a service's configuration from its resources and Secrets.
+
+        For a Store, this also writes a connection Secret for each user, which contains the CA bundle `trusted`. Pass
+        None for `trusted` if the service is paused or blocked by an error. No Secrets are then written, and no problems
+        are recorded.
+        """
         issues = {} if trusted is None else observed.child_issues
         if isinstance(service, Store):
             users = UserSecrets(self._context, service, trusted, observed.user_secrets, depth, issues)
             paused = {
-                identity_of(each) for each in observed.children if each["kind"] == STORE_USER.kind and is_paused(each)
+                identity_of(child)
+                for child in observed.children
+                if child["kind"] == STORE_USER.kind and is_paused(child)
             }
             sources = await users.provide(sources, paused)
         observed.stated = await asyncio.to_thread(sources.composition, observed.stated or stored.composition)
@@ -260,7 +288,10 @@ class ServiceReconciler(Generic[S]):
     async def _publish(
         self, service: S, observed: ObservedService, stored: StoredConfig, composition: Composition, *, is_held: bool
     ) -> list[ResourceIssue]:
-        """Store and push a configuration, and return a warning if some of it does not fit."""
+        """Save a service's configuration, and send it to the pods.
+
+        Return a warning if some changes had to be left out because the configuration would be too large.
+        """
         if stored.composition:
             key = Key(*service.identity)
             await observed.grace.check(self._context, key, stored.composition, composition, observed.child_issues)
@@ -290,11 +321,12 @@ class ServiceReconciler(Generic[S]):
         objects = with_running_accounts(objects, observed.workload.pods)
         observed.workload = replace(observed.workload, annotations=template_annotations(objects))
         await clear_rolling_update(context, observed.workload.statefulset, objects)
-        unreachable = [ResourceIssue("LoopbackListener", str(each)) for each in loopback_listeners(service)]
+        unreachable = [ResourceIssue("LoopbackListener", str(problem)) for problem in loopback_listeners(service)]
         due = await without_early_exposure(context.kube, service, observed.views, objects)
         observed.warnings = await ensure_all(context, due, depth) + unreachable + warnings
         if observed.workload.statefulset:
-            # A status from the previous template would call the new generation finished.
+            # Read the StatefulSet again: its status from the previous template would make the new rollout look
+            # finished.
             applied = await context.kube.find(STATEFUL_SET, key.namespace, name_of(observed.workload.statefulset))
             observed.workload = replace(observed.workload, statefulset=applied)
         await self._roll(service, observed)
@@ -304,21 +336,27 @@ class ServiceReconciler(Generic[S]):
             await self._review_volumes(key, observed, depth)
 
     async def _review_volumes(self, key: Key, observed: ObservedService, depth: Depth) -> None:
-        """Record the service's volume, and look for unused ones. This only serves a hint, so it blocks nothing."""
+        """Record the service's volume claim, and look for claims that deleted services have left behind.
+
+        The result is only a hint in the service's status, so API errors here do not fail the reconcile.
+        """
         try:
             if is_new(observed.service, self._context.now()):
                 observed.unused_volumes = await unused_volumes(self._context, self._kind.kind, key, self.states)
             if not observed.is_volume_recorded or depth >= Depth.VERIFY:
                 observed.is_volume_recorded = await record_volume(self._context, key)
         except ConflictError:
-            # The services of a namespace share the record.
+            # All services of a namespace write the same Secret, so conflicts are expected.
             observed.is_volume_recorded = False
             self._context.put(key)
         except KubeError as error:
             log.info("failed to review the volumes", problem=str(error))
 
     async def _admit(self, grants: Sequence[Grant], observed: ObservedService) -> Admission:
-        managed, foreign = [each for each in grants if self._context.settings.manages(each.namespace)], observed.foreign
+        managed, foreign = (
+            [grant for grant in grants if self._context.settings.manages(grant.namespace)],
+            observed.foreign,
+        )
         admission = await asyncio.to_thread(
             Admission, managed, observed.children, foreign.stored, foreign.listed, observed.admission
         )
@@ -327,7 +365,7 @@ class ServiceReconciler(Generic[S]):
         return admission
 
     async def _roll(self, service: S, observed: ObservedService) -> None:
-        """Delete the outdated pods that are next in the rollout."""
+        """Advance the service's rollout: delete the outdated pods whose turn it is, so that they are recreated."""
         if not self._due_step(observed):
             return
         # Decide on fresh facts: this reconcile may have changed the StatefulSet, and configuring can take a minute.
@@ -337,13 +375,16 @@ class ServiceReconciler(Generic[S]):
             await delete_pods(self._context, step)
 
     async def _refresh_running_pods(self, service: S, observed: ObservedService) -> None:
-        """Like `_refresh_pods`, but keep the annotations of the template that was applied."""
+        """Read the service's StatefulSet and pods again, and update the gRPC clients for the pods.
+
+        Unlike `_refresh_pods`, this keeps the expected pod annotations, by which outdated pods are recognized.
+        """
         annotations = observed.workload.annotations
         await self._refresh_pods(service, observed)
         observed.workload = replace(observed.workload, annotations=annotations)
 
     def _due_step(self, observed: ObservedService) -> RolloutStep | None:
-        """Return the next rollout step if it deletes pods."""
+        """Return the next step in replacing the service's outdated pods. Return None if no pod is to be deleted now."""
         rollout = self._kind.rollout
         step = (
             rollout.step(observed.service, observed.workload, observed.views, self._context.now()) if rollout else None
@@ -351,13 +392,13 @@ class ServiceReconciler(Generic[S]):
         return step if step and step.delete else None
 
     async def _delete_leftovers(self, service: S) -> None:
-        """Delete objects that an earlier spec or earlier settings required."""
+        """Delete the service's Kubernetes objects that its spec and the operator's settings no longer require."""
         found = service_leftovers(service, self._context.settings, monitoring=self._context.monitoring)
         for leftover in found + self._kind.leftovers(service):
             await self._context.objects.remove(leftover[0], service, leftover[1])
 
     async def _refresh_pods(self, service: S, observed: ObservedService) -> None:
-        """Read the workload and update the pod clients."""
+        """Read the service's StatefulSet and pods again, and update the gRPC clients to match those pods."""
         names = ServiceNames.of(service)
         observed.workload = await read_workload(self._context, service, names.role, names.main)
         await self._context.pods.retain(service_key(names), observed.workload.pods)
@@ -366,7 +407,7 @@ class ServiceReconciler(Generic[S]):
     async def _observe(self, key: Key) -> Outcome:
         """Poll the pods and update the statuses."""
         observed = self.states.get(key)
-        if observed and not observed.issue and _awaits_events(observed.workload):
+        if observed and not observed.issue and _has_unexplained_pod(observed.workload):
             self._context.put(key)
         if observed is None or not observed.clients:
             return Outcome.OK
@@ -379,7 +420,10 @@ class ServiceReconciler(Generic[S]):
         return Outcome.FAULT if observed.issue else Outcome.OK
 
     async def _orphaned(self, key: Key, children: Sequence[Body]) -> Outcome:
-        """Forget a service that does not exist, and report that on its children."""
+        """Handle a service that does not exist.
+
+        Discard its cached state, and set ParentMissing in the status of each resource that still refers to it.
+        """
         self.states.pop(key, None)
         if self._kind.kind in KINDS_WITH_DATA and key in self._context.known:
             # After a rename, Helm creates the successor before it deletes this one.
@@ -396,8 +440,11 @@ class ServiceReconciler(Generic[S]):
         self._report_children(key, None, children, (), {}, ResourceIssue("ParentMissing", problem))
         return Outcome.FAULT
 
-    def _continued(self, key: Key, service: Body, children: Sequence[Body]) -> ObservedService:
-        """Start a new observation that keeps the known pods, which run on even if this reconcile is blocked."""
+    def _next_state(self, key: Key, service: Body, children: Sequence[Body]) -> ObservedService:
+        """Return the initial state for a new reconcile of a service, based on the state from the previous one.
+
+        The known pods are carried over, because they keep running even if this reconcile fails early.
+        """
         former = self.paused.pop(key, None) or self.states.get(key, ObservedService(service))
         if former.service["metadata"]["uid"] != service["metadata"]["uid"]:
             return ObservedService(service, children)
@@ -416,7 +463,7 @@ class ServiceReconciler(Generic[S]):
         await self._context.statuses.write(observed.service, status)
         if not self._kind.children:
             return
-        # Responding pods know more about a child than the service's own problem says.
+        # If any pod responds, its report on a child is more specific than the service's own issue.
         shared = None if any(view.reachable for view in observed.views) else observed.issue
         key = Key(*identity_of(observed.service))
         self._report_children(
@@ -430,7 +477,11 @@ class ServiceReconciler(Generic[S]):
         )
 
     async def _with_refused_clients(self, observed: ObservedService, status: Body) -> Body:
-        """Set `refusedClients`. It depends on earlier specs, so the kubectl plugin cannot derive it."""
+        """Return the status with the field `refusedClients` updated.
+
+        That field lists the clients in the namespace whose certificates this service rejects. The kubectl plugin cannot
+        compute the list itself, because it also depends on earlier versions of the specs.
+        """
         if not observed.revision:
             return status
         key = Key(*identity_of(observed.service))
@@ -449,13 +500,16 @@ class ServiceReconciler(Generic[S]):
         shared: ResourceIssue | None,
         pod_cause: str = "",
     ) -> None:
-        functions = {each.kind.kind: each.status for each in self._kind.children}
+        functions = {child.kind.kind: child.status for child in self._kind.children}
         report = ChildReport(service, children, views, dict(child_issues), shared, functions, pod_cause)
         self._context.child_statuses.submit(key, report)
 
 
-def _awaits_events(workload: Workload) -> bool:
-    """No watch reports that the API server refuses a pod, or that a node cannot create its containers."""
+def _has_unexplained_pod(workload: Workload) -> bool:
+    """Return whether a pod is missing or stuck for no known reason.
+
+    Only Events, which are not watched, give the cause.
+    """
     is_unexplained = not workload.delay and any(map(is_being_created, workload.pods))
     return is_unexplained or (workload.lacks_pods and not workload.refusal)
 

@@ -1,4 +1,4 @@
-"""Finds the services at a Shovel's ends, checks that they admit it, and issues its client certificate."""
+"""Finds a Shovel's source and destination services, checks that they admit it, and issues its client certificate."""
 
 from contextlib import suppress
 
@@ -29,21 +29,30 @@ SERVICES: dict[str, tuple[Kind, type[Service], str]] = {
     "Router": (ROUTER, Router, "forebay.router.v1.RouterService"),
     "Outfeed": (OUTFEED, Outfeed, "forebay.outfeed.v1.OutfeedService"),
 }
-"""The Kubernetes kind, model and gRPC service of each kind of endpoint."""
+"""The kinds of service that a Shovel can use as its source or destination.
+
+Each maps to its Kubernetes kind, its model class and the name of its gRPC service.
+"""
 
 
 def endpoint_keys(service: Service) -> list[Key]:
-    """Return the services at the ends of a Shovel, which need not exist; none for another kind."""
+    """Return the keys of the source and destination services that a Shovel names, whether they exist or not.
+
+    The list is empty if `service` is not a Shovel.
+    """
     endpoints = service.spec.endpoints().values() if isinstance(service, Shovel) else ()
-    return [Key(each.kind, service.metadata.namespace, each.name) for each in endpoints if each.name]
+    return [Key(end.kind, service.metadata.namespace, end.name) for end in endpoints if end.name]
 
 
 async def connect_endpoints(context: ReconcileContext, shovel: Shovel, secrets: SecretValues) -> list[Body]:
-    """Issue a Shovel's client certificate, and return what its configuration needs of the services at its ends.
+    """Issue a Shovel's client certificate, and return the manifests of its source and destination services.
 
-    `secrets` are the values that go into that configuration. Raises `ReconcileError` if one of the services is missing
-    or denies its calls, unless the Shovel is paused. An existing certificate is renewed even then, because the pod
-    keeps running with its previous configuration.
+    The manifests are reduced to what the Shovel needs to connect. `secrets` are the Secret values of the Shovel's
+    configuration.
+
+    Raises `ReconcileError` if the source or destination is missing or denies access, unless the Shovel is paused. An
+    existing certificate is renewed before the error is raised, because the pod keeps running with its previous
+    configuration.
     """
     names = ServiceNames.of(shovel)
     principals = shovel_names(names.name, names.namespace)
@@ -59,7 +68,7 @@ async def connect_endpoints(context: ReconcileContext, shovel: Shovel, secrets: 
             check_granted(targets[-1], principals, methods, "the Shovel")
         except ReconcileError as error:
             problems.append(error)
-    blocker = await _borrowed_certificate(context, shovel, secrets)
+    blocker = await _local_certificate_error(context, shovel, secrets)
     if problems and not shovel.spec.pause:
         blocker = blocker or problems[0]
     if blocker:
@@ -70,7 +79,10 @@ async def connect_endpoints(context: ReconcileContext, shovel: Shovel, secrets: 
 
 
 def _subscriptions(shovel: Shovel) -> dict[Key, list[str]]:
-    """Return the subscription that a Shovel reads, by its ConduitNode; nothing for another source."""
+    """Return the subscription that a Shovel consumes, in a mapping keyed by the source ConduitNode.
+
+    The mapping is empty if the Shovel's source is not a ConduitNode.
+    """
     source = shovel.spec.source.conduit
     if source is None:
         return {}
@@ -80,7 +92,10 @@ def _subscriptions(shovel: Shovel) -> dict[Key, list[str]]:
 
 
 async def _renew_certificate(context: ReconcileContext, shovel: Shovel, principals: tuple[str, ...]) -> None:
-    """Renew the client certificate if there is one, and keep the CAs that the pod's previous endpoints may need."""
+    """Renew a Shovel's client certificate, if it already has one.
+
+    The CAs in its Secret are kept, because the pod may still be connected to its previous source and destination.
+    """
     names = ServiceNames.of(shovel)
     found = await context.secrets.find(names.namespace, names.identity)
     if found and (current := certificates_in(secret_bytes(found))):
@@ -107,10 +122,13 @@ async def _find(context: ReconcileContext, namespace: str, role: str, endpoint: 
     return target
 
 
-async def _borrowed_certificate(
+async def _local_certificate_error(
     context: ReconcileContext, shovel: Shovel, secrets: SecretValues
 ) -> ReconcileError | None:
-    """Refuse a certificate of this namespace, with which a Shovel would have the access of another client."""
+    """Return an error if a Shovel's remote destination has a client certificate from this namespace's own CA.
+
+    Such a certificate belongs to another client of the local services, and the Shovel would gain that client's access.
+    """
     namespace = shovel.metadata.namespace
     for endpoint in shovel.spec.endpoints().values():
         if isinstance(endpoint, StoreDestination) and endpoint.remote and (reference := endpoint.remote.secret_ref):
@@ -125,7 +143,10 @@ async def _borrowed_certificate(
 
 
 def _address_only(target: Service) -> Body:
-    """Return a manifest with only the ports and required fields, so that other changes do not concern the shovel."""
+    """Return the manifest of a Shovel's source or destination, reduced to its ports and required fields.
+
+    This keeps unrelated edits to that service from changing the Shovel's configuration.
+    """
     manifest = target.manifest()
     spec = {"listeners": {name: manifest["spec"]["listeners"][name] for name in ("grpc", "health")}}
     if isinstance(target, Outfeed):

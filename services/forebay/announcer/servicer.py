@@ -44,7 +44,7 @@ class AnnouncerServicer(AnnouncerServiceServicer):
 
     def __init__(self, clock: Clock) -> None:
         self.tracker: Tracker | None = None
-        """None until the service is configured."""
+        """The running tracker, or None until the service is configured."""
         self._clock = clock
 
     async def Announce(self, request: pb.AnnounceRequest, context: Context) -> pb.AnnounceResponse:
@@ -87,11 +87,11 @@ class AnnouncerServicer(AnnouncerServiceServicer):
         if not tracker.dispatcher.enable(request.name):
             raise NotFoundError(f"forwarder {request.name!r} not found", resource=Resource("Forwarder", request.name))
         return pb.EnableForwarderResponse(
-            forwarder=next(each for each in list_forwarders(tracker, self._clock.wall()) if each.name == request.name)
+            forwarder=next(item for item in list_forwarders(tracker, self._clock.wall()) if item.name == request.name)
         )
 
     async def GetQueue(self, request: pb.GetQueueRequest, context: Context) -> pb.GetQueueResponse:
-        """Return the queue status, after waiting briefly for the reported jobs to reach Redis."""
+        """Return the status of the forwarding queue. First wait briefly until its current jobs are saved in Redis."""
         tracker = self._require_tracker()
         await tracker.sync()
         return messages.queue(tracker.queue(), tracker.spilled, tracker.table.peers, len(tracker.table))
@@ -113,8 +113,8 @@ class AnnouncerServicer(AnnouncerServiceServicer):
 
 def list_forwarders(tracker: Tracker, wall: float) -> list[pb.Forwarder]:
     """Return all forwarders, including paused ones, sorted by name."""
-    found = [*(messages.forwarder(each, wall) for each in tracker.forwarders()), *map(messages.paused, tracker.paused)]
-    return sorted(found, key=lambda each: each.name)
+    found = [*(messages.forwarder(item, wall) for item in tracker.forwarders()), *map(messages.paused, tracker.paused)]
+    return sorted(found, key=lambda status: status.name)
 
 
 def caller_address(context: Context) -> bytes:
@@ -138,7 +138,10 @@ def page_size(size: int) -> int:
 
 
 def page_token(token: str) -> bytes:
-    """Return the last info hash of the previous page. Raises `InvalidArgumentError`."""
+    """Decode a ListSwarms page token to the info hash of the last swarm on the previous page.
+
+    Raises `InvalidArgumentError`.
+    """
     try:
         return binascii.unhexlify(token)
     except ValueError:

@@ -1,4 +1,4 @@
-"""Combines the declared resources with what the services report."""
+"""Combines the resources' manifests with the live state that the services report, for display."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
@@ -13,7 +13,10 @@ from forebay.runtime.monitoring.status_page import Health
 def build_snapshot(
     kinds: Mapping[str, Kind], resources: Sequence[Resource], observed: Iterable[Item], reported: Iterable[Problem]
 ) -> Snapshot:
-    """Return the state of the installation. The arguments are not changed."""
+    """Combine the resources, their polled state and the reported problems into the data that pages show.
+
+    The arguments are not changed.
+    """
     items: dict[Ref, Item] = {}
     for item in observed:
         # Each pod of a service reports the same children.
@@ -27,9 +30,9 @@ def build_snapshot(
             items[resource.ref] = _unobserved(kinds[resource.ref.kind], resource, items)
     others = _attach(items, reported)
     for item in items.values():
-        _assess(item)
+        _update_health(item)
     problems = [*others, *(problem for item in items.values() for problem in item.problems)]
-    problems.sort(key=lambda each: (severity(each.health), each.ref is not None and _is_child(items.get(each.ref))))
+    problems.sort(key=lambda item: (severity(item.health), item.ref is not None and _is_child(items.get(item.ref))))
     return Snapshot(dict(sorted(items.items())), problems)
 
 
@@ -42,7 +45,7 @@ def _unobserved(kind: Kind, resource: Resource, items: Mapping[Ref, Item]) -> It
 
 
 def _attach(items: Mapping[Ref, Item], reported: Iterable[Problem]) -> list[Problem]:
-    """Add each problem to its item, and return those that have none."""
+    """Add each reported problem to the resource in `items` that it concerns. Return the problems that match none."""
     others = []
     for problem in dict.fromkeys(reported):
         if problem.ref and problem.ref in items:
@@ -52,20 +55,26 @@ def _attach(items: Mapping[Ref, Item], reported: Iterable[Problem]) -> list[Prob
     return others
 
 
-def _assess(item: Item) -> None:
-    """Add the operator's findings that are news, and make the health reflect all problems."""
+def _update_health(item: Item) -> None:
+    """Update a resource's displayed health from the problems that its service and the operator report.
+
+    The operator's problems are first added to `item`. If `item` already has problems, the operator's warnings are left
+    out, and so are its failures that repeat one of those problems.
+    """
     live = [*item.problems]
     for problem in item.resource.problems if item.resource else ():
         # The operator's warnings repeat, with a delay, what the service reports.
-        if not live or (problem.health is Health.FAILED and not any(each.message in problem.message for each in live)):
+        if not live or (
+            problem.health is Health.FAILED and not any(known.message in problem.message for known in live)
+        ):
             item.problems.append(problem)
     if item.has_reported_state:
         # A service cannot report what only the operator sees, such as a pod that does not start.
-        if any(each.health is Health.FAILED for each in item.problems[len(live) :]):
+        if any(added.health is Health.FAILED for added in item.problems[len(live) :]):
             item.health = Health.FAILED
             item.state = DEGRADED if item.state == READY else item.state
         return
-    worst = min((each.health for each in item.problems), key=severity, default=item.health)
+    worst = min((found.health for found in item.problems), key=severity, default=item.health)
     if severity(worst) < severity(item.health):
         if item.health is not Health.UNKNOWN or item.state == "unknown":
             item.state = "failing" if worst is Health.FAILED else DEGRADED

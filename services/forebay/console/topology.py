@@ -18,11 +18,14 @@ COLUMN, ROW = WIDTH + 72, HEIGHT + 12
 MARGIN = 4
 TREND_POINTS, TREND_HEIGHT = 30, 22
 MAX_CHILDREN = 5
-"""Maximum number of nodes for a service's children. If it has more, the last node stands for the rest."""
+"""Maximum number of boxes that the diagram shows for one service's queues, peers or other parts.
+
+If there are more, the last box stands for all remaining ones.
+"""
 
 
 class Node(NamedTuple):
-    """The content of a box."""
+    """The content of one box in the topology diagram."""
 
     kind: str
     label: str
@@ -31,11 +34,11 @@ class Node(NamedTuple):
     summary: str
     url: str
     trend: str = ""
-    """Points of a polygon that shows the recent values of the first metric in the summary."""
+    """Polygon coordinates of the small chart in the box. It shows the recent values of the box's first metric."""
 
 
 class Box(NamedTuple):
-    """A node and its top left corner."""
+    """A box of the topology diagram: its content and the position of its top left corner."""
 
     node: Node
     x: int
@@ -43,7 +46,7 @@ class Box(NamedTuple):
 
 
 class Arrow(NamedTuple):
-    """An edge, with the position of its label."""
+    """An arrow of the topology diagram, with the position of its label."""
 
     path: str
     edge: Edge
@@ -53,7 +56,7 @@ class Arrow(NamedTuple):
 
 
 class Diagram(NamedTuple):
-    """One connected graph."""
+    """The layout of one topology diagram: the boxes and arrows of a group of connected resources."""
 
     width: int
     height: int
@@ -62,37 +65,40 @@ class Diagram(NamedTuple):
 
 
 def diagrams(snapshot: Snapshot, kinds: Mapping[str, Kind]) -> list[Diagram]:
-    """Return the diagrams, the widest first. Their order does not depend on rates, so they stay in place."""
+    """Return one topology diagram for each group of connected resources, the widest first.
+
+    The order does not depend on message rates, so the diagrams do not move when the page refreshes.
+    """
     nodes, edges = _graph(snapshot, kinds)
-    found = [_layout(group, nodes, [each for each in edges if each.source in group]) for group in _groups(nodes, edges)]
-    return sorted(found, key=lambda each: (-each.width, -each.height))
+    found = [_layout(group, nodes, [e for e in edges if e.source in group]) for group in _groups(nodes, edges)]
+    return sorted(found, key=lambda box: (-box.width, -box.height))
 
 
 def _graph(snapshot: Snapshot, kinds: Mapping[str, Kind]) -> tuple[dict[Ref, Node], list[Edge]]:
-    items = [each for each in snapshot.items.values() if kinds[each.ref.kind].in_topology]
-    edges = [edge for each in items for edge in kinds[each.ref.kind].edges(each, snapshot)]
+    items = [item for item in snapshot.items.values() if kinds[item.ref.kind].in_topology]
+    edges = [edge for item in items for edge in kinds[item.ref.kind].edges(item, snapshot)]
     linked = {ref for edge in edges for ref in edge[:2]}
     families: dict[Ref | None, list[Item]] = defaultdict(list)
     for item in items:
         families[item.owner if item.owner in snapshot.items else None].append(item)
-    nodes = {each.ref: _node(each, kinds[each.ref.kind]) for each in families.pop(None, [])}
+    nodes = {item.ref: _node(item, kinds[item.ref.kind]) for item in families.pop(None, [])}
     stand_ins: dict[Ref, Ref] = {}
     for owner, children in families.items():
         assert owner is not None  # noqa: S101 - removed above
         kind = kinds[children[0].ref.kind]
-        children.sort(key=lambda each: (urgency(each), each.ref not in linked, not any(each.values.values())))
+        children.sort(key=lambda item: (urgency(item), item.ref not in linked, not any(item.values.values())))
         shown = children if len(children) <= MAX_CHILDREN else children[: MAX_CHILDREN - 1]
-        for child in sorted(shown, key=lambda each: each.ref):
+        for child in sorted(shown, key=lambda item: item.ref):
             nodes[child.ref] = _node(child, kind)
             edges.append(Edge(owner, child.ref, child.readings.get(kind.flow)))
         if rest := children[len(shown) :]:
             ref = owner.part(kind.name, "")
             nodes[ref] = _rest_node(rest, kind, owner)
             edges.append(Edge(owner, ref, _total(rest, kind.flow)))
-            stand_ins |= dict.fromkeys((each.ref for each in rest), ref)
-    unique = {tuple(stand_ins.get(ref, ref) for ref in each[:2]): each for each in edges}
-    drawn = {ends: each for ends, each in unique.items() if len(nodes.keys() & ends) == 2}
-    return nodes, [each._replace(source=source, target=target) for (source, target), each in drawn.items()]
+            stand_ins |= dict.fromkeys((child.ref for child in rest), ref)
+    unique = {tuple(stand_ins.get(ref, ref) for ref in edge[:2]): edge for edge in edges}
+    drawn = {ends: edge for ends, edge in unique.items() if len(nodes.keys() & ends) == 2}
+    return nodes, [edge._replace(source=source, target=target) for (source, target), edge in drawn.items()]
 
 
 def _node(item: Item, kind: Kind) -> Node:
@@ -112,16 +118,16 @@ def _trend(item: Item, kind: Kind) -> str:
 
 
 def _rest_node(items: Sequence[Item], kind: Kind, owner: Ref) -> Node:
-    health = min((each.health for each in items), key=severity)
-    state, count = Counter(each.state for each in items if each.health is health).most_common(1)[0]
+    health = min((item.health for item in items), key=severity)
+    state, count = Counter(item.state for item in items if item.health is health).most_common(1)[0]
     return Node(
         kind.title, f"{len(items):,} more", f"{count:,} {state}", health, _summary(items, kind), item_url(owner)
     )
 
 
 def _summary(items: Sequence[Item], kind: Kind) -> str:
-    totals = ((each, _total(items, each.key)) for each in kind.metrics if each.key in kind.summary)
-    return " · ".join(_quantity(total, each) for each, total in totals if total is not None)
+    totals = ((metric, _total(items, metric.key)) for metric in kind.metrics if metric.key in kind.summary)
+    return " · ".join(_quantity(total, metric) for metric, total in totals if total is not None)
 
 
 def _quantity(total: float, metric: Metric) -> str:
@@ -132,7 +138,7 @@ def _quantity(total: float, metric: Metric) -> str:
 
 
 def _total(items: Iterable[Item], key: str) -> float | None:
-    readings = [each.readings[key] for each in items if key in each.readings]
+    readings = [item.readings[key] for item in items if key in item.readings]
     return sum(readings) if readings else None
 
 
@@ -143,29 +149,32 @@ def _groups(nodes: Iterable[Ref], edges: Iterable[Edge]) -> Iterator[dict[Ref, N
         if groups[source] is not groups[target]:
             groups[source] |= groups[target]
             groups.update(dict.fromkeys(groups[target], groups[source]))
-    for group in {id(each): each for each in groups.values()}.values():
+    for group in {id(members): members for members in groups.values()}.values():
         yield dict.fromkeys(ref for ref in groups if ref in group)
 
 
 def _columns(refs: Iterable[Ref], edges: Sequence[Edge]) -> dict[Ref, int]:
-    """Put each node to the right of its sources. A cycle is broken at its first node."""
+    """Assign each node of the topology diagram a column, to the right of the nodes that send to it.
+
+    In a cycle, the first node is placed first.
+    """
     waiting: dict[Ref, list[Ref]] = {ref: [] for ref in refs}
     for edge in edges:
         waiting[edge.target].append(edge.source)
     columns: dict[Ref, int] = {}
     while waiting:
-        ready = [ref for ref, sources in waiting.items() if all(each in columns for each in sources)]
+        ready = [ref for ref, sources in waiting.items() if all(source in columns for source in sources)]
         for ref in ready or [next(iter(waiting))]:
-            columns[ref] = max((columns[each] + 1 for each in waiting.pop(ref) if each in columns), default=0)
+            columns[ref] = max((columns[source] + 1 for source in waiting.pop(ref) if source in columns), default=0)
     return columns
 
 
 def _rows(columns: Mapping[Ref, int], edges: Sequence[Edge]) -> dict[Ref, float]:
-    """Place the nodes of each column as close to their sources as they fit."""
+    """Assign each node of the topology diagram a vertical position, close to that of the nodes that send to it."""
     rows: dict[Ref, float] = {}
     for column in range(max(columns.values()) + 1):
         wanted = {
-            ref: fmean([rows[each.source] for each in edges if each.target == ref and each.source in rows] or [0])
+            ref: fmean([rows[edge.source] for edge in edges if edge.target == ref and edge.source in rows] or [0])
             for ref in columns
             if columns[ref] == column
         }
@@ -182,10 +191,10 @@ def _layout(refs: Iterable[Ref], nodes: Mapping[Ref, Node], edges: Sequence[Edge
     columns = _columns(refs, edges)
     rows = _rows(columns, edges)
     boxes = {ref: Box(nodes[ref], MARGIN + columns[ref] * COLUMN, MARGIN + round(rows[ref] * ROW)) for ref in rows}
-    width = max(each.x for each in boxes.values()) + WIDTH + MARGIN
-    bottom = max(each.y for each in boxes.values()) + HEIGHT
-    arrows = [_arrow(boxes[each.source], boxes[each.target], each, bottom) for each in edges]
-    return Diagram(width, max([bottom, *(each.y + 8 for each in arrows)]) + MARGIN, [*boxes.values()], arrows)
+    width = max(box.x for box in boxes.values()) + WIDTH + MARGIN
+    bottom = max(box.y for box in boxes.values()) + HEIGHT
+    arrows = [_arrow(boxes[edge.source], boxes[edge.target], edge, bottom) for edge in edges]
+    return Diagram(width, max([bottom, *(arrow.y + 8 for arrow in arrows)]) + MARGIN, [*boxes.values()], arrows)
 
 
 def _arrow(source: Box, target: Box, edge: Edge, bottom: int) -> Arrow:

@@ -1,4 +1,4 @@
-"""Adds a broker's import to a directory, or updates it there, without undoing what people have edited."""
+"""Merges the manifests converted from a broker's configuration into a directory, and keeps manual edits."""
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
@@ -18,7 +18,10 @@ from forebay.util.command_errors import InputError
 from forebay.util.qualified_names import DEFAULT_HOST, qualify
 
 RECORD_FILE = ".forebay-imports"
-"""Without a suffix, so that neither kubectl nor Forebay takes it for a manifest."""
+"""Name of the file, in a manifest directory, that records what earlier runs of `forebay import` generated.
+
+It has no `.yaml` or `.json` suffix, so neither kubectl nor Forebay reads it as a manifest.
+"""
 ADDED = "added"
 CHANGED = "changed"
 REMOVED = "removed"
@@ -27,11 +30,11 @@ CONFLICT = "conflict"
 STORE_IMPORT = "StoreImport/"
 
 Note = tuple[str, str, str]
-"""The place, the setting and the reason of something that was not converted exactly."""
+"""A message about a broker setting that was not converted exactly, as (location, setting, reason)."""
 
 
 class Change(NamedTuple):
-    """One difference between the broker and the directory."""
+    """One difference between a broker's imported configuration and the existing manifests, with the action taken."""
 
     action: str
     subject: str
@@ -39,7 +42,11 @@ class Change(NamedTuple):
 
 
 class _Import(BaseModel):
-    """What one broker's last import has generated, by which later edits can be told from changes of the broker."""
+    """A record of the manifests that were generated when a broker's configuration was last imported.
+
+    The next import compares against this record, to distinguish the user's edits of the manifests from changes in the
+    broker.
+    """
 
     store: dict[str, Any] = {}
     digests: dict[str, str] = {}
@@ -49,32 +56,40 @@ class _Import(BaseModel):
 
 class _Record(BaseModel):
     imports: dict[str, dict[str, _Import]] = {}
-    """By the Store's name, and by the kind of broker."""
+    """The record of the most recent import, keyed by the Store's name and then by the kind of source broker."""
 
 
 class Merge:
-    """The constructor plans it, and raises `InputError` or `ManifestError`."""
+    """Merges the manifests converted from a broker's configuration into a directory of existing manifests.
+
+    The constructor computes the changes in memory, and `write` saves them. The constructor raises `InputError` or
+    `ManifestError`.
+    """
 
     def __init__(
         self, path: Path | None, broker: str, files: Mapping[str, Sequence[Manifest]], notes: Sequence[Note]
     ) -> None:
-        """`files` has one Store and its resources, by the name of the file for new ones."""
+        """Compute the changes to the manifest directory `path`, without writing them.
+
+        `files` has the imported manifests, which are one Store and its resources. Each key is the name of the file in
+        which to put the manifests that the directory does not have yet.
+        """
         self.changes: list[Change] = []
         self.directory = ManifestDirectory(path)
         self._record_path = (path or Path()) / RECORD_FILE
         self._record = _read_record(self._record_path) if path and not self.directory.was_empty else _Record()
-        imported = {title_of(each): (file, each) for file, manifests in files.items() for each in manifests}
+        imported = {title_of(manifest): (file, manifest) for file, manifests in files.items() for manifest in manifests}
         store_title = next(title for title in imported if title.startswith("Store/"))
         store = imported[store_title][1]
         self._imports = self._record.imports.setdefault(store["metadata"]["name"], {})
         self._previous = self._imports.get(broker, _Import())
         self._namespace = (self.directory.get(store_title) or store)["metadata"].get("namespace")
-        specs_before = [each.store for each in self._imports.values()]
+        specs_before = [record.store for record in self._imports.values()]
         created = self._previous.created_store or self.directory.get(store_title) is None
         self._present = _Import(store=store["spec"], notes=list(notes), created_store=created)
         self._shared_hosts: set[str] = set()
-        with _naming_invalid(f"{store_title} or one of its resources"):
-            self._spare_neighbors(store, imported)
+        with _reporting_invalid(f"{store_title} or one of its resources"):
+            self._protect_other_users(store, imported)
         self._imports[broker] = self._present
         self._titles = dict.fromkeys((*imported, *self._previous.digests))
 
@@ -96,42 +111,45 @@ class Merge:
         self._note_shared_logins()
 
     def write(self) -> None:
-        """Change the directory."""
+        """Write the merged manifests to the directory, and a file that records what this import generated."""
         self.directory.write()
         write_file(self._record_path, self._record.model_dump_json(indent=1).encode(), is_private=True)
 
-    def _spare_neighbors(self, store: Manifest, imported: dict[str, tuple[str, Manifest]]) -> None:
-        """Narrow the import's settings and policies, unless imports have generated all that the Store has."""
+    def _protect_other_users(self, store: Manifest, imported: dict[str, tuple[str, Manifest]]) -> None:
+        """Restrict imported settings and policies so that they do not affect the Store's existing resources.
+
+        This is skipped if the Store and all of its resources were generated by imports.
+        """
         title = title_of(store)
         current = self.directory.get(title)
-        generated = {title for each in self._imports.values() for title in each.digests}
+        generated = {title for record in self._imports.values() for title in record.digests}
         theirs = [
-            each for each in self.directory.resources_of(store["metadata"]["name"]) if title_of(each) not in generated
+            own for own in self.directory.resources_of(store["metadata"]["name"]) if title_of(own) not in generated
         ]
-        if not theirs and (current is None or any(each.created_store for each in self._imports.values())):
+        if not theirs and (current is None or any(record.created_store for record in self._imports.values())):
             return
         manifests = [manifest for _, manifest in imported.values()]
         neighbors = Neighbors((current or {}).get("spec") or {}, theirs, self._previous.store, manifests)
         self._shared_hosts = neighbors.hosts
         self._present.store, withheld = neighbors.confine_store(store["spec"])
-        self.changes += (_describe_setting(title, each, ", which would affect other users") for each in withheld)
+        self.changes += (_describe_setting(title, change, ", which would affect other users") for change in withheld)
         for name, (file, manifest) in imported.items():
             if manifest["kind"] == "StorePolicy":
                 imported[name] = file, neighbors.confine_policy(manifest, self.directory.get(name))
 
     def _merge_store(self, file: str, store: Manifest, before: Sequence[dict[str, Any]]) -> None:
         title = title_of(store)
-        after = [each.store for each in self._imports.values()]
+        after = [record.store for record in self._imports.values()]
         current = self.directory.get(title)
         if current is None:
             self.directory.add(file, store | {"spec": merge_store({}, [], after)[0] if before else self._present.store})
             self.changes.append(Change(ADDED, title))
             return
-        with _naming_invalid(f"{title} in {self.directory.file_of(title)}"):
+        with _reporting_invalid(f"{title} in {self.directory.file_of(title)}"):
             spec, changes = merge_store(current.get("spec") or {}, before, after)
-        if not all(each.is_conflict for each in changes):
+        if not all(change.is_conflict for change in changes):
             self.directory.replace(title, current | {"spec": spec})
-        self.changes += (_describe_setting(title, each) for each in changes)
+        self.changes += (_describe_setting(title, change) for change in changes)
 
     def _merge_resource(self, file: str, manifest: Manifest) -> None:
         title = title_of(manifest)
@@ -139,10 +157,10 @@ class Merge:
         base = self._previous.digests.get(title)
         self._present.digests[title] = digest = _digest(manifest)
         if current is None:
-            # Also if a person has removed it, which may have been an accident.
+            # Add it also if someone has removed it, which may have been an accident.
             metadata = manifest["metadata"] | ({"namespace": self._namespace} if self._namespace else {})
             self.directory.add(file, manifest | {"metadata": metadata})
-            self._note(ADDED, title, self._reach(manifest))
+            self._note(ADDED, title, self._policy_warning(manifest))
         elif digest in (base, _digest(current)):
             return
         elif _digest(current) == base:
@@ -155,8 +173,12 @@ class Merge:
             detail = f"you have edited it, and the broker's differs in {_differing_fields(current, manifest)}; {remedy}"
             self.changes.append(Change(KEPT, title, detail))
 
-    def _reach(self, manifest: Manifest) -> str:
-        """Warn of the objects that a new policy cannot exclude, because no manifest names them."""
+    def _policy_warning(self, manifest: Manifest) -> str:
+        """Return a warning if an imported StorePolicy is in a virtual host that other applications may also use.
+
+        The policy could then match queues of theirs that the import cannot see, because they have no manifest. In all
+        other cases, return an empty string.
+        """
         if manifest["kind"] != "StorePolicy":
             return ""
         host = manifest["spec"].get("virtualHost", DEFAULT_HOST)
@@ -164,7 +186,11 @@ class Merge:
         return warning if host in self._shared_hosts else ""
 
     def _merge_absent(self, title: str) -> None:
-        """What is deleted from a broker while it is being retired may be in use in the Store."""
+        """Handle a previously imported manifest whose object no longer exists in the source broker.
+
+        The manifest is kept and reported, because the Store may still use it. The exception is a StoreImport that the
+        user has not edited. It is removed, which does not delete the queues and exchanges that it has declared.
+        """
         current = self.directory.get(title)
         if current is None:
             return
@@ -176,10 +202,14 @@ class Merge:
         self.changes.append(Change(KEPT, title, f"the broker no longer has it; {remedy}"))
 
     def _note_shared_logins(self) -> None:
-        """Two brokers can each have an `admin`, but a Store gives a login to the user and locks the device out."""
-        titles = {title for each in self._imports.values() for title in each.digests}
-        manifests = {title: each for title in sorted(titles) if (each := self.directory.get(title))}
-        specs = [each.get("spec") for each in manifests.values()]
+        """Report a conflict for each login name that both a StoreUser and an MQTT device use.
+
+        A Store would refuse the login of such a device. This can happen when two brokers are imported and each has a
+        user named `admin`.
+        """
+        titles = {title for record in self._imports.values() for title in record.digests}
+        manifests = {title: found for title in sorted(titles) if (found := self.directory.get(title))}
+        specs = [found.get("spec") for found in manifests.values()]
         users = {str(spec.get("username")) for spec in specs if isinstance(spec, dict) and "passwordFrom" in spec}
         for title, manifest in manifests.items():
             data = manifest.get("stringData")
@@ -193,9 +223,12 @@ class Merge:
             self.changes.append(Change(action, title, detail))
 
     def _entries(self) -> dict[str, Manifest]:
-        """Return the queues, exchanges and bindings of this import's StoreImports, by description."""
+        """Return the queues, exchanges and bindings listed in this import's StoreImport manifests.
+
+        Each key is a readable label, such as "queue orders".
+        """
         manifests = (self.directory.get(title) for title in self._titles if title.startswith(STORE_IMPORT))
-        with _naming_invalid("a StoreImport"):
+        with _reporting_invalid("a StoreImport"):
             return dict(entry for manifest in manifests if manifest for entry in _entries(manifest["spec"]))
 
     def _compare_entries(self, before: Mapping[str, Manifest], after: Mapping[str, Manifest]) -> None:
@@ -209,13 +242,16 @@ class Merge:
 
 
 def recorded_notes(directory: Path, store: str, broker: str) -> list[Note]:
-    """Return the notes of a broker's last import into a directory. Raises `InputError`."""
+    """Return the unconverted settings that were reported when `broker` was last imported into `directory`.
+
+    Raises `InputError`.
+    """
     return _read_record(directory / RECORD_FILE).imports.get(store, {}).get(broker, _Import()).notes
 
 
 @contextmanager
-def _naming_invalid(subject: str) -> Iterator[None]:
-    """Raise `InputError` for a manifest of the directory that has another shape than expected."""
+def _reporting_invalid(subject: str) -> Iterator[None]:
+    """Convert the errors that a malformed manifest causes in the block, such as a `KeyError`, to `InputError`."""
     try:
         yield
     except (LookupError, TypeError, AttributeError, ValueError, re2.error):
@@ -240,7 +276,7 @@ def _digest(manifest: Manifest) -> str:
 
 
 def _differing_fields(current: Manifest, imported: Manifest) -> str:
-    """Name the fields, but no value, which may be a secret."""
+    """Return the names of the fields that differ, without their values, which may be secrets."""
     section = "spec" if "spec" in imported else "stringData"
     present = current.get(section)
     return _differing_keys(present if isinstance(present, dict) else {}, imported[section])
@@ -251,7 +287,7 @@ def _differing_keys(first: Manifest, second: Manifest) -> str:
 
 
 def _describe_setting(title: str, change: SettingChange, reason: str = "") -> Change:
-    current, imported = ("none" if each is None else json.dumps(each) for each in (change.current, change.imported))
+    current, imported = ("none" if value is None else json.dumps(value) for value in (change.current, change.imported))
     if change.is_conflict:
         return Change(KEPT, title, f"{change.field} stays {current}; the import has {imported}{reason}")
     return Change(CHANGED, title, f"{change.field}: {imported}" + f", was {current}" * (change.current is not None))

@@ -1,4 +1,4 @@
-"""Combines the settings that several imports and a person have given one Store. No I/O."""
+"""Merges a Store's spec from several sources: the imports of broker configurations, and manual edits. No I/O."""
 
 from collections.abc import Collection, Iterator
 from typing import Any, NamedTuple
@@ -9,7 +9,10 @@ from forebay.util.qualified_names import DEFAULT_HOST
 Spec = dict[str, Any]
 Path = tuple[str, ...]
 Settings = dict[Path, Any]
-"""The values of a spec. Each mapping, such as a listener, also has an entry of its own."""
+"""A Store's spec in flat form: each value is keyed by the path of field names that leads to it.
+
+A nested mapping, such as a listener, also has an entry for itself.
+"""
 
 HOSTS = "virtualHosts"
 MAX_SIZE = ("messages", "maxSize")
@@ -18,7 +21,11 @@ _MAPPING: Spec = {}
 
 
 class SettingChange(NamedTuple):
-    """A setting that an import changes or, in a conflict with an edit, would have changed. None means absent."""
+    """A field of a Store's spec that an import changes, with its current and its imported value.
+
+    A value of None means that the field is not set. If `is_conflict` is True, the current value is kept instead, for
+    example because the user has edited the field.
+    """
 
     field: str
     current: Any
@@ -27,7 +34,12 @@ class SettingChange(NamedTuple):
 
 
 def merge_store(current: Spec, before: Collection[Spec], after: Collection[Spec]) -> tuple[Spec, list[SettingChange]]:
-    """Apply what has changed from the earlier imports to the present ones. Edits win, and no mapping is removed."""
+    """Update a Store's spec with the settings that have changed since the previous import.
+
+    `before` and `after` have the spec generated for each imported broker, previously and now. A field that the user has
+    edited keeps its value, and a nested mapping, such as a listener, is never removed. Returns the new spec and the
+    list of changes.
+    """
     settings = dict(flatten(current))
     base = _combine(before)
     wanted = _combine(after)
@@ -41,20 +53,24 @@ def merge_store(current: Spec, before: Collection[Spec], after: Collection[Spec]
         changes.append(SettingChange(".".join(("spec", *path)), present, new, present != old))
         if present == old:
             settings[path] = new
-    fields = [each.field for each in changes]
-    shown = [each for each in changes if not any(field.startswith(f"{each.field}.") for field in fields)]
+    fields = [change.field for change in changes]
+    shown = [change for change in changes if not any(field.startswith(f"{change.field}.") for field in fields)]
     return nest(settings), shown
 
 
 def _combine(specs: Collection[Spec]) -> Settings:
-    """The limits of one broker must not refuse the clients of another."""
-    each = [dict(flatten(spec)) for spec in specs]
-    combined = {path: value for settings in each for path, value in settings.items()}
-    if len(each) > 1 and MAX_SIZE in combined:
+    """Merge the Store specs that were imported from several brokers into one set of settings.
+
+    The Store must accept the clients of all those brokers. It therefore gets the largest of their message size limits,
+    and the sum of their connection limits if each of them has one.
+    """
+    flattened = [dict(flatten(spec)) for spec in specs]
+    combined = {path: value for settings in flattened for path, value in settings.items()}
+    if len(flattened) > 1 and MAX_SIZE in combined:
         default = StoreSpec().messages.max_size
-        combined[MAX_SIZE] = max(settings.get(MAX_SIZE, default) for settings in each)
-    if all(MAX_CONNECTIONS in settings for settings in each) and each:
-        combined[MAX_CONNECTIONS] = sum(settings[MAX_CONNECTIONS] for settings in each)
+        combined[MAX_SIZE] = max(settings.get(MAX_SIZE, default) for settings in flattened)
+    if all(MAX_CONNECTIONS in settings for settings in flattened) and flattened:
+        combined[MAX_CONNECTIONS] = sum(settings[MAX_CONNECTIONS] for settings in flattened)
     elif combined.pop(MAX_CONNECTIONS, None) is not None:
         for length in (3, 2, 1):
             parent = MAX_CONNECTIONS[:length]
@@ -64,7 +80,10 @@ def _combine(specs: Collection[Spec]) -> Settings:
 
 
 def flatten(spec: Spec, parent: Path = ()) -> Iterator[tuple[Path, Any]]:
-    """Yield the `Settings` of a spec. Virtual hosts count as a mapping by name."""
+    """Yield a (path, value) pair for each field of a Store's spec, including nested fields.
+
+    The list of virtual hosts is treated as a mapping by host name.
+    """
     for key, value in spec.items():
         path = (*parent, key)
         if path == (HOSTS,) and isinstance(value, list):
@@ -77,7 +96,7 @@ def flatten(spec: Spec, parent: Path = ()) -> Iterator[tuple[Path, Any]]:
 
 
 def nest(settings: Settings) -> Spec:
-    """Return the spec that has these settings, except those that are None."""
+    """Build a nested Store spec from values keyed by their paths, leaving out values that are None."""
     spec: Spec = {}
     for path, value in settings.items():
         if value is not None:

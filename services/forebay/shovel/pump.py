@@ -29,18 +29,27 @@ POLL_SECONDS = 1.0
 
 
 class ReadAhead:
-    """Collects what the source sends while a batch is being delivered, up to about one more batch."""
+    """Buffers messages from a shovel's source while the previous batch is being delivered.
+
+    It holds up to about one batch.
+    """
 
     def __init__(self) -> None:
         self._envelopes: list[Envelope] = []
         self._bytes = 0
-        """Includes the batch that was taken last, so that nothing is read beside a very large message."""
+        """Total size in bytes of the buffered messages and of the batch being delivered.
+
+        The batch is included so that no further messages are read while a very large message is being delivered.
+        """
         self._taken_bytes = 0
         self._arrived = asyncio.Event()
         self._taken = asyncio.Event()
 
     async def fill(self, source: Source) -> None:
-        """Read the source until it fails."""
+        """Keep reading messages from `source` into the buffer, pausing while it is full.
+
+        The loop runs until reading fails.
+        """
         while True:
             self._add(await source.read())
             while len(self._envelopes) >= BATCH_MESSAGES or self._bytes >= 2 * BATCH_BYTES:
@@ -53,7 +62,11 @@ class ReadAhead:
         self._arrived.set()
 
     async def take(self) -> list[Envelope]:
-        """Wait for a message, and return the next batch. The caller has finished the previous one."""
+        """Wait until a message is buffered, and return the next batch of messages.
+
+        Calling this also frees the buffer space of the previous batch, so the caller must have finished with that
+        batch.
+        """
         self._bytes -= self._taken_bytes
         self._taken.set()
         while not self._envelopes:
@@ -68,7 +81,10 @@ class ReadAhead:
 
 
 class Pump:
-    """Runs one configuration of a shovel. One batch is in flight at a time, which preserves the order."""
+    """Moves message batches from a shovel's source to its destination, for one configuration.
+
+    Only one batch is in flight at a time, which preserves the order.
+    """
 
     def __init__(
         self,
@@ -92,32 +108,42 @@ class Pump:
         self._backoff = Backoff(BACKOFF, clock, Random())  # noqa: S311 only used for jitter
         self._stopping = asyncio.Event()
         self._finishing = False
-        """Whether the connection to the source ends after the batch in flight."""
+        """Whether the shovel should disconnect from its source once the current message batch is finished."""
         self._giving_up = asyncio.Event()
         self._batch: Sequence[Envelope] = ()
-        """The batch in flight."""
+        """The batch of messages that is currently being delivered to the destination."""
         self._delivered: list[Envelope] = []
-        """Its messages that the destination has confirmed."""
+        """The messages of the batch in flight that the destination has confirmed."""
         self._reconnected_at = -inf
         self._busy_since: float | None = None
 
     @property
     def busy_since(self) -> float | None:
-        """When the batch or dead letters in flight were taken, or some were last confirmed; None if there are none."""
+        """The time since which the pump has been waiting for progress on its batch or its dead letters.
+
+        It is None if neither is in flight.
+        """
         times = self._busy_since, self._letters.busy_since if self._letters else None
-        return min((each for each in times if each is not None), default=None)
+        return min((since for since in times if since is not None), default=None)
 
     def stop(self) -> None:
-        """Make `run` return once the batch in flight is acknowledged."""
+        """Stop moving messages. `run` returns once the current batch has been acknowledged at the source."""
         self._stopping.set()
 
     def give_up(self) -> bool:
-        """After `stop`, acknowledge only what is confirmed by now. Return False if no batch is in flight."""
+        """Stop waiting for the current batch, and acknowledge only the messages that the destination has confirmed.
+
+        Call this after `stop`. Returns False if no batch is in flight.
+        """
         self._giving_up.set()
         return bool(self._batch)
 
     async def run(self) -> None:
-        """Move messages until `stop`. Reconnect to the source if it fails, or has to deliver skipped messages again."""
+        """Move messages from the source to the destination until `stop` is called.
+
+        The pump reconnects to the source after a failure. It also reconnects to get back undeliverable messages that it
+        skipped for lack of memory.
+        """
         while not self._stopping.is_set():
             try:
                 async with self._open_source() as source:
@@ -176,12 +202,16 @@ class Pump:
         await confirmed.join()
 
     def _confirmed_part(self, source: Source) -> list[Envelope]:
-        """Return what may be acknowledged of an unfinished batch."""
+        """Return the messages of an interrupted batch that can be acknowledged at the source.
+
+        These are the ones that the destination has confirmed. If the source's acknowledgements are cumulative, the list
+        ends before the first unconfirmed message.
+        """
         self._count(self._destination.abandon(), 0)
         delivered = set(map(id, self._delivered))
         if source.cumulative:
-            return list(takewhile(lambda each: id(each) in delivered, self._batch))
-        return [each for each in self._batch if id(each) in delivered]
+            return list(takewhile(lambda item: id(item) in delivered, self._batch))
+        return [sent for sent in self._batch if id(sent) in delivered]
 
     def _forget_batch(self) -> None:
         self._batch = ()
@@ -215,7 +245,7 @@ class Pump:
     ) -> None:
         self._busy_since = self._clock.monotonic()
         self._batch = batch
-        self._progress.hop_limited += len([each for each in batch if each.hops >= self.max_hops])
+        self._progress.hop_limited += len([sent for sent in batch if sent.hops >= self.max_hops])
         remainder = await self._destination.deliver(batch, self._count, give_up=self._letters is not None)
         if remainder.expired:
             source.expire(remainder.expired)

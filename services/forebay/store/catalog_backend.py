@@ -50,20 +50,26 @@ def desired_queues(document: ConfigDocument, store: Store, valid: Sequence[Queue
     """Return the queues that a configuration document declares for a Store."""
     immutable = {_resource_name(queue): immutable_settings(queue) for queue in valid}
     children = [
-        ChildResource(each.name, each.uid, spec if each.name in immutable else None, immutable.get(each.name, {}))
-        for each, spec in child_specs(document, store.identity, KIND)
+        ChildResource(child.name, child.uid, spec if child.name in immutable else None, immutable.get(child.name, {}))
+        for child, spec in child_specs(document, store.identity, KIND)
     ]
     retention = store.spec.storage.detached_retention.total_seconds()
     return DesiredState(store.metadata.uid, children, retention, document.from_kubernetes, _client_key)
 
 
 def _client_key(name: str, spec: Settings) -> tuple[str, str, str]:
-    """Return a queue's virtual host and name, and the team that it belongs to: no backlog passes to another."""
+    """Return a key for a queue as clients know it: its team's namespace, its virtual host and its name.
+
+    The namespace keeps one team's stored messages from being given to another team's queue of the same name.
+    """
     return team_of(name), spec.get("virtualHost") or DEFAULT_HOST, spec.get("queueName") or name
 
 
 class QueueBackend(LifecycleBackend):
-    """Lifecycle backend for queues. It opens the queues on the first call to `serve`."""
+    """Opens, inspects and deletes a Store's queue data on behalf of the lifecycle manager.
+
+    The queues are opened on the first call to `serve`.
+    """
 
     kind = KIND
 
@@ -71,17 +77,17 @@ class QueueBackend(LifecycleBackend):
         self, directory: Path, open_store: Callable[[StoreSpec, Sequence[QueueSpec]], Awaitable[ServingStore]]
     ) -> None:
         self.store: Store
-        """Set before each configuration is applied."""
+        """The Store resource. It is set before each configuration is applied."""
         self.followers: Followers | None = None
         self._serving: ServingStore | None = None
         self.exchange_violations: dict[str, FieldViolation] = {}
-        """By resource name, as of the last `serve`."""
+        """The errors of StoreExchanges by resource name, as of the last `serve`."""
         self.import_reports: dict[str, Report] = {}
         self.policies = PolicySet()
         self._policies: dict[str, Policy] = {}
         self._saved_policies: dict[str, Policy] | None = None
         self._save_failed = False
-        """Whether the file may have the policies from before or after the last attempt to save them."""
+        """Whether the last save of the policies failed, so that the file may have the old or the new ones."""
         self._imports: dict[str, StoreImportSpec] = {}
         self._directory = directory
         self._open_store = open_store
@@ -100,7 +106,10 @@ class QueueBackend(LifecycleBackend):
         return self._serving.broker.undo_copies
 
     async def select(self, store: Store, selection: Selection) -> None:
-        """Set the children other than queues for the next `serve`. An invalid one keeps its last valid settings."""
+        """Record the Store's StoreExchanges, StorePolicies and StoreImports, to be applied next.
+
+        An invalid exchange or policy keeps its last valid settings.
+        """
         self._exchanges = _updated(self._exchanges, selection.exchanges, selection.rejected("StoreExchange"))
         if self._saved_policies is None:
             self._policies = self._saved_policies = policy_file.read(self._directory)
@@ -114,32 +123,41 @@ class QueueBackend(LifecycleBackend):
             self._saved_policies = self._policies
 
     async def prepare(self) -> None:
-        """Create the queue of delayed messages before an exchange needs it. Like `complete`, it needs the catalog."""
+        """Create the internal queue for delayed messages, if any exchange delays messages.
+
+        This must not be called while the lifecycle manager's catalog of stored data is locked.
+        """
         if self._serving:
             broker = self._serving.broker
-            exchanges = (*broker.exchanges.declared.values(), *(each.spec for each in self._exchanges.values()))
-            if any(each.delayed for each in exchanges):
+            exchanges = (*broker.exchanges.declared.values(), *(item.spec for item in self._exchanges.values()))
+            if any(spec.delayed for spec in exchanges):
                 await asyncio.shield(broker.delayed.open())
 
     async def complete(self) -> None:
-        """Make the declarations of the configuration. They need the catalog, which is locked during `serve`."""
+        """Finish applying a configuration by declaring the objects of its StoreImports.
+
+        This is separate from `serve`, because imports need the data catalog, which is locked during that call.
+        """
         assert self._serving  # noqa: S101 - `serve` is called first
         await self.prepare()
         self.import_reports = await self._serving.imports.apply(self._imports)
         self._hub.letters.loading = False
 
     async def stored(self) -> Mapping[str, Settings]:
-        """See `LifecycleBackend`."""
+        """Return the data ID of each queue on disk, with the immutable settings that its files show.
+
+        The only such setting is `maxPriority`.
+        """
         found = await asyncio.to_thread(stored_queues, self._directory)
         return {data_id: {"maxPriority": priority} for data_id, priority in found.items()}
 
     async def existing(self, data_ids: Collection[str]) -> set[str]:
-        """See `LifecycleBackend`."""
+        """Return the subset of `data_ids` whose data is on disk."""
         root = self._directory / DATA
-        return await asyncio.to_thread(lambda: {each for each in data_ids if (root / queue_path(each)).is_dir()})
+        return await asyncio.to_thread(lambda: {uid for uid in data_ids if (root / queue_path(uid)).is_dir()})
 
     async def serve(self, entries: Sequence[CatalogEntry]) -> Mapping[str, FieldViolation]:
-        """See `LifecycleBackend`."""
+        """Open for clients exactly the queues in these catalog entries, and delete nothing. See `LifecycleBackend`."""
         installed = Implementations()
         queues = [queue for queue in self._specs.map(entries) if queue and queue.implementation in installed]
         queues = [self.policies.apply(queue) async for queue in in_turns(queues)]
@@ -157,13 +175,16 @@ class QueueBackend(LifecycleBackend):
     def _resolve_names(
         self, queues: Sequence[QueueSpec], declared: DeclaredQueues
     ) -> tuple[list[QueueSpec], dict[str, FieldViolation]]:
-        """Return the StoreQueues that can have their names now, and the violations by uid."""
+        """Check StoreQueues for name conflicts with each other and with client-declared queues.
+
+        Return the queues that can be served now, and the errors by UID.
+        """
         served: dict[str, QueueSpec] = {}
         violations = {}
         self._handovers = {}
         running = {process.spec.uid for process in self._hub.router.queues.values()}
-        by_uid = {each.process.spec.uid: each for each in declared.by_name.values()}
-        for queue in sorted(queues, key=lambda each: each.uid not in running):
+        by_uid = {item.process.spec.uid: item for item in declared.by_name.values()}
+        for queue in sorted(queues, key=lambda queue: queue.uid not in running):
             holder = declared.by_name.get(queue.name) or by_uid.get(queue.uid)
             if queue.name in served:
                 problem = f"StoreQueue {_resource_name(served[queue.name])} is already the queue {queue.name}"
@@ -180,27 +201,43 @@ class QueueBackend(LifecycleBackend):
         return list(served.values()), violations
 
     def held_up(self) -> Collection[str]:
-        """See `LifecycleBackend`."""
+        """Return the IDs of the open queues that cannot be closed, because their changes wait for disk space."""
         return self._hub.held_up()
 
     def unmanaged(self) -> Collection[str]:
-        """See `LifecycleBackend`."""
+        """Return the IDs of the stored queues that the data catalog does not list.
+
+        No Kubernetes resource owns these queues.
+        """
         return self._hub.unmanaged | self._undo_copies.ids()
 
     def undo_copies(self) -> Sequence[DetachedData]:
-        """See `LifecycleBackend`."""
+        """Return the data that is kept so that a client's deletion of a queue can be undone.
+
+        Data that the data catalog lists is not included. See `LifecycleBackend`.
+        """
         return list(map(self._undo_copies.describe, self._undo_copies.by_id.values()))
 
     def releasing_undo_copy(self, data_id: str) -> AbstractContextManager[None]:
-        """See `LifecycleBackend`."""
+        """Return a context manager in which a deleted queue's data is handed over to the lifecycle manager.
+
+        The data was kept so that the deletion can be undone. The Store stops tracking it, so that the `with` block can
+        add it to the manager's catalog. See `LifecycleBackend`.
+        """
         return self._undo_copies.releasing(data_id)
 
     def handovers(self) -> Sequence[CatalogEntry]:
-        """See `LifecycleBackend`."""
+        """Return catalog entries for the client-declared queues that a StoreQueue resource is taking over.
+
+        These are the queues whose names the last call of `serve` found in a StoreQueue.
+        """
         return list(self._handovers.values())
 
     async def restore(self, entry: CatalogEntry, name: str, *, swap: bool) -> bool:
-        """See `LifecycleBackend`."""
+        """Make retained queue data available again as a client-declared queue named `name`.
+
+        Return False if there is no declaration to create the queue from.
+        """
         assert self._serving  # noqa: S101 - `serve` is called first
         queues = self._serving.broker.queues
         if name in INTERNAL_NAMES or is_set_aside_queue(name):
@@ -219,25 +256,28 @@ class QueueBackend(LifecycleBackend):
         return declaration is not None
 
     async def count(self, data_id: str) -> int:
-        """See `LifecycleBackend`."""
+        """Return the number of messages in the queue data with this ID, or 0 if there is no such data."""
         try:
             return (await self._hub.inspect(data_id)).messages
         except NotFoundError:
             return 0
 
     async def claimed(self, data_id: str) -> bool:
-        """See `LifecycleBackend`."""
+        """Return whether a reader, such as a Spark job, has reserved the queue for its exclusive use.
+
+        Such a reader addresses messages by position. The queue's data is then retained even if it is empty.
+        """
         try:
             return (await self._hub.inspect(data_id)).claimed
         except NotFoundError:
             return False
 
     async def erase(self, data_id: str) -> None:
-        """See `LifecycleBackend`."""
+        """Delete the stored data of a queue that is not open for clients. See `LifecycleBackend`."""
         await self._hub.erase(data_id)
 
     async def replicate(self, catalog: bytes) -> None:
-        """See `LifecycleBackend`."""
+        """Store the catalog file on the replicas, if there are any."""
         if self.followers:
             await self.followers.replicate_catalog(catalog)
 
@@ -249,7 +289,7 @@ class QueueBackend(LifecycleBackend):
 
 
 def _updated(known: dict[str, T], valid: dict[str, T], invalid: Collection[str]) -> dict[str, T]:
-    return {name: each for name, each in known.items() if name in invalid or name in valid} | valid
+    return {name: value for name, value in known.items() if name in invalid or name in valid} | valid
 
 
 def _resource_name(queue: QueueSpec) -> str:
@@ -257,7 +297,7 @@ def _resource_name(queue: QueueSpec) -> str:
 
 
 def _takeover_conflict(queue: QueueSpec, declared: QueueSpec) -> FieldViolation | None:
-    """Return why a StoreQueue cannot take over a declared queue."""
+    """Return why a StoreQueue cannot take over a client-declared queue, or None if it can."""
     subject = f"a client has declared {declared.name}"
     remedy = "delete that queue and apply this resource again"
     if declared.temporary:

@@ -33,16 +33,16 @@ from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 
 @dataclass
 class Selection(BaseSelection[Store]):
-    """The resources of one store."""
+    """The resources of a configuration that belong to one Store, such as its queues and exchanges."""
 
     queues: list[QueueSpec] = field(default_factory=list)
     exchanges: dict[str, ConfiguredExchange] = field(default_factory=dict)
-    """By resource name, like the following."""
+    """The Store's valid StoreExchanges, by resource name."""
     policies: dict[str, Policy] = field(default_factory=dict)
     imports: dict[str, StoreImportSpec] = field(default_factory=dict)
 
     def is_child(self, result: ResourceResult) -> bool:
-        """Return whether a result belongs to one of the selected children."""
+        """Return whether a validation result is about one of this Store's child resources."""
         names = {
             "StoreExchange": self.exchanges.keys(),
             "StorePolicy": self.policies.keys(),
@@ -56,9 +56,10 @@ class Selection(BaseSelection[Store]):
 
 
 def select(document: ConfigDocument, identity: NamespacedName, older_pods: Sequence[str] = ()) -> Selection:
-    """Select a store's resources. Each validation error is recorded in the result of its resource.
+    """Pick the resources that belong to the Store `identity` from a configuration document, and validate them.
 
-    `older_pods` are the mirrors that would ignore the settings of `NEEDING_UPGRADED_PODS`.
+    Each validation error is recorded in the result for its resource. `older_pods` names the mirror pods that run an
+    older release, which would ignore the settings listed in `NEEDING_UPGRADED_PODS`.
     """
     selection = Selection(document)
     implementations = Implementations()
@@ -90,7 +91,10 @@ def select(document: ConfigDocument, identity: NamespacedName, older_pods: Seque
 
 
 class Implementations:
-    """The installed backing queue implementations. Packages are scanned once, and only for a name from a plug-in."""
+    """The names of the installed backing queue implementations, which a StoreQueue can choose from.
+
+    Installed packages are scanned for plug-ins at most once, and only when a name is not built in.
+    """
 
     @cached_property
     def _names(self) -> list[str]:
@@ -100,7 +104,7 @@ class Implementations:
         return name == BUILT_IN or name in self._names
 
     def check(self, name: str) -> None:
-        """Raise `FieldError` unless an implementation is installed."""
+        """Raise `FieldError` unless the backing queue implementation `name` is installed."""
         if name not in self:
             raise FieldError(
                 "spec.implementation",
@@ -144,11 +148,11 @@ def _exchange(resource: StoreExchange) -> ConfiguredExchange:
 
 
 def _bindings(destination: str, wanted: Iterable[ExchangeBinding], *, to_exchange: bool) -> tuple[Binding, ...]:
-    def binding(each: ExchangeBinding) -> Binding:
-        mode = each.match.value + "-with-x" * any(name.startswith("x-") for name in each.headers)
-        stated = arguments.dump({**each.headers, "x-match": mode} if each.headers or mode != "all" else {})
+    def binding(spec: ExchangeBinding) -> Binding:
+        mode = spec.match.value + "-with-x" * any(name.startswith("x-") for name in spec.headers)
+        stated = arguments.dump({**spec.headers, "x-match": mode} if spec.headers or mode != "all" else {})
         return Binding(
-            qualify(split(destination)[0], each.exchange), destination, each.routing_key, to_exchange, stated
+            qualify(split(destination)[0], spec.exchange), destination, spec.routing_key, to_exchange, stated
         )
 
     return tuple(map(binding, wanted))

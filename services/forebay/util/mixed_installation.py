@@ -1,7 +1,7 @@
-"""Explains an environment in which another version of `forebay-client` has replaced a part of `forebay`.
+"""Warns if `forebay-client` of a different version has overwritten files of the `forebay` package.
 
-Both packages own the clients' files, so the one that was installed last wins. This module is not one of those files,
-and imports only the version from them.
+Both packages install the same client modules, so the package that was installed last overwrites them. This module
+belongs only to `forebay`. It imports nothing from the shared files except their version.
 """
 
 import sys
@@ -10,7 +10,7 @@ from types import TracebackType
 
 import forebay
 
-VERSION = "0.10.0"
+VERSION = "0.11.0"
 PROBLEM = (
     f"Warning: installing or removing forebay-client has changed files of forebay {VERSION}, so this command may fail. "
     "To repair them, run `pip uninstall forebay-client`, and install forebay again with `--force-reinstall`."
@@ -18,13 +18,19 @@ PROBLEM = (
 
 
 def is_mixed_installation() -> bool:
-    """Return whether the clients' files have another version."""
+    """Return whether installing or removing `forebay-client` has changed the files that it shares with `forebay`.
+
+    This is detected by comparing their version with that of `forebay`.
+    """
     return getattr(forebay, "__version__", None) != VERSION
 
 
 @cache
 def report_mixed_installation() -> None:
-    """Warn once of a mixed installation. It is no error, because some mixtures work."""
+    """Print a warning, once, if `forebay-client` of another version has overwritten files of `forebay`.
+
+    This is not an error, because some combinations of versions work.
+    """
     if is_mixed_installation():
         sys.stderr.write(f"{PROBLEM}\n")
         sys.excepthook = _report_without_traceback

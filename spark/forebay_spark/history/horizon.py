@@ -1,4 +1,7 @@
-"""Decides up to which time of receipt a query may read, so that no archived queue runs ahead of another."""
+"""Keeps a streaming query from reading ahead of the queue whose archiving lags the most.
+
+It determines the latest message receive time that the query may read.
+"""
 
 import logging
 import time
@@ -13,16 +16,24 @@ _MICROSECONDS = 1_000_000
 
 
 class Horizon(NamedTuple):
-    """The times of receipt that must wait, in microseconds since the epoch."""
+    """The receive times that a query must not read yet, because one queue is not archived that far."""
 
     times: range
-    """A time beyond them comes from a wrong clock, and would hold its queue until that time."""
+    """The receive times that the query must not read yet, in microseconds since the epoch.
+
+    A message with a time beyond this range is read without waiting. Its time must come from a wrong clock, and waiting
+    for that time would block its queue.
+    """
     frontier: Frontier
-    """The source that they wait for."""
+    """The archiving progress of the slowest queue. The streaming query must wait for that queue."""
 
 
 class Horizons:
-    """Waits for the source that is archived least far, unless its archive has been overdue for too long."""
+    """Determines how far a streaming query may read without running ahead of any queue's archive.
+
+    The limit is the receive time up to which the slowest queue is archived. A queue is ignored if its archive job has
+    been overdue for more than `patience` seconds.
+    """
 
     def __init__(self, patience: float, clock: Callable[[], float] = time.time) -> None:
         self._patience = patience
@@ -30,27 +41,32 @@ class Horizons:
         self._warned: dict[tuple[str, str], Frontier] = {}
 
     def find(self, frontiers: Collection[Frontier]) -> Horizon | None:
-        """Return the horizon of a query's sources, or None if it waits for none."""
+        """Return the range of receive times that a streaming query must not read yet, if any.
+
+        Each of `frontiers` gives the receive time up to which one queue is archived. The range begins after the
+        earliest of these times, so that the query does not run ahead of the slowest queue. A queue whose archive job
+        has been overdue for too long is ignored.
+        """
         now = self._clock()
-        awaited = [each for each in frontiers if now < each.due + self._patience]
-        for each in frontiers if awaited else ():
-            if each not in awaited and self._is_news(each):
+        awaited = [frontier for frontier in frontiers if now < frontier.due + self._patience]
+        for frontier in frontiers if awaited else ():
+            if frontier not in awaited and self._is_new_warning(frontier):
                 log.warning(
                     "queue %s of Store %s is no longer archived, so the query continues without it, and a watermark "
                     "can drop its later rows: restart its archive, or raise the option maxArchiveDelay",
-                    each.queue,
-                    each.store,
+                    frontier.queue,
+                    frontier.store,
                 )
         if not awaited:
             return None
-        earliest = min(awaited, key=lambda each: each.complete_until)
-        first, stop = (int(each * _MICROSECONDS) for each in (earliest.complete_until, now + self._patience))
+        earliest = min(awaited, key=lambda frontier: frontier.complete_until)
+        first, stop = (int(seconds * _MICROSECONDS) for seconds in (earliest.complete_until, now + self._patience))
         return Horizon(range(first + 1, stop), earliest)
 
     def note_wait(self, frontier: Frontier) -> None:
-        """Warn if rows wait for an archive that is overdue."""
+        """Warn that the query is waiting for a queue's archive job, if that job is overdue."""
         remaining = frontier.due + self._patience - self._clock()
-        if self._clock() > frontier.due + 2 * HEARTBEAT_SECONDS and self._is_news(frontier._replace(due=0)):
+        if self._clock() > frontier.due + 2 * HEARTBEAT_SECONDS and self._is_new_warning(frontier._replace(due=0)):
             log.warning(
                 "newer rows wait up to %.0f s more for the archive of queue %s of Store %s, which is overdue: "
                 "restart it, or lower the option maxArchiveDelay",
@@ -59,7 +75,7 @@ class Horizons:
                 frontier.store,
             )
 
-    def _is_news(self, frontier: Frontier) -> bool:
+    def _is_new_warning(self, frontier: Frontier) -> bool:
         key = frontier.store, frontier.queue
         known, self._warned[key] = self._warned.get(key), frontier
         return known != frontier

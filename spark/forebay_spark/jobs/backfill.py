@@ -1,7 +1,8 @@
-"""Fill new or corrected columns of a Delta table's earlier rows from their stored bodies.
+"""Fill new or corrected columns in a Delta table's existing rows from their stored message bodies.
 
-Only the columns that are named are filled, and no value becomes null without --allow-nulls. The archive job can keep
-running. Files are rewritten in parallel, and only replaced if a value has changed. A failed run can be repeated.
+Only the specified columns, and the columns from which they are computed, are filled. An existing value is not replaced
+with null unless you pass --allow-nulls. The archive job can keep running. Files are rewritten in parallel, and a file
+is replaced only if one of its values has changed. A failed run can be repeated.
 """
 
 import argparse
@@ -43,7 +44,7 @@ def day(text: str) -> date:
 
 
 def check(options: argparse.Namespace) -> None:
-    """Raise `OptionError` for the mistakes that show without Spark or the table."""
+    """Check the options as far as possible without Spark or the table. Raises `OptionError`."""
     body_schema(options)
     if options.since and options.until and options.since >= options.until:
         raise OptionError(f"--from {options.since} is not before --until {options.until}: swap or widen them")
@@ -70,7 +71,7 @@ def backfill(options: argparse.Namespace, destination: Destination) -> JobResult
         queues = sorted(set(options.queue) or {*known, *(file.queue for file in table_files(table, root))} - {""})
         history = SchemaHistory.from_properties(table.metadata().configuration)
         if not options.queue:
-            _check_alike(history, queues, changes.schema.columns)
+            _check_same_definition(history, queues, changes.schema.columns)
         if not options.revert:
             _check_current(history, queues, changes.schema)
         settings = changes.settings(table, queues, known)
@@ -96,7 +97,7 @@ def backfill(options: argparse.Namespace, destination: Destination) -> JobResult
 def _rewrite(
     options: argparse.Namespace, destination: Destination, log: DeltaLog, runs: Iterable[tuple[TableRows, list[str]]]
 ) -> JobResult:
-    """Backfill each group of queues by its own rules."""
+    """Backfill each group of queues with that group's own schema."""
     totals: Counter[str] = Counter()
     failures: list[str] = []
     for rules, group in runs:
@@ -114,17 +115,24 @@ def _is_selected(options: argparse.Namespace, queues: Collection[str], file: Tab
     return has_queue and (options.since or date.min) <= file.date and (not options.until or file.date < options.until)
 
 
-def _check_alike(history: SchemaHistory, queues: Sequence[str], given: Sequence[Column]) -> None:
-    """Refuse to replace definitions that differ between queues, since a correction cannot be meant for both."""
+def _check_same_definition(history: SchemaHistory, queues: Sequence[str], given: Sequence[Column]) -> None:
+    """Raise `OptionError` if one of the `given` columns is currently defined differently in two queues.
+
+    One new definition would not be right for both, so the user must select a queue.
+    """
     for column in given:
-        found = {each: queue for queue in queues for each in history.current(queue).columns if each.name == column.name}
-        if len({(each.path, each.expression) for each in found}) > 1:
-            definitions = " and ".join(f"{queue} has {each}" for each, queue in found.items())
+        found = {col: queue for queue in queues for col in history.current(queue).columns if col.name == column.name}
+        if len({(col.path, col.expression) for col in found}) > 1:
+            definitions = " and ".join(f"{queue} has {col}" for col, queue in found.items())
             raise OptionError(f"the queues differ in column {column.name} ({definitions}): specify --queue")
 
 
 def _check_current(history: SchemaHistory, queues: Sequence[str], given: BodySchema) -> None:
-    """Refuse to undo a later change, as an old backfill would if it ran again."""
+    """Raise `OptionError` if the schema in the options, `given`, has a definition that is outdated.
+
+    A definition is outdated if a later schema version of the table has replaced it. Without this check, rerunning an
+    old backfill command would undo that schema change.
+    """
     for queue in queues:
         if replaced := history.replaced(given, queue):
             raise OptionError(
@@ -134,7 +142,7 @@ def _check_current(history: SchemaHistory, queues: Sequence[str], given: BodySch
 
 
 def _check_selection(rules: Iterable[TableRows], selected: Sequence[str]) -> None:
-    names = {column.name.lower(): column.name for each in rules for column in each.columns if not column.hidden}
+    names = {column.name.lower(): column.name for rule in rules for column in rule.columns if not column.hidden}
     if not names:
         raise OptionError("the table has no typed columns: specify them with --schema")
     if unknown := [name for name in selected if name.lower() not in names]:
@@ -144,7 +152,10 @@ def _check_selection(rules: Iterable[TableRows], selected: Sequence[str]) -> Non
 def _filling(
     rules: TableRows, options: argparse.Namespace, may_be_shared: bool, replaced_inputs: Mapping[str, frozenset[str]]
 ) -> TableRows:
-    """Limit the rules to the columns that were asked for, and to what their expressions need."""
+    """Return the table's settings for converting messages to rows, adjusted for this backfill.
+
+    Only the selected columns, and the columns from which they are computed, may then change.
+    """
     given = {column.name.lower() for column in options.schema or ()}
     hidden = {column.name.lower() for column in rules.columns if column.hidden}
     filled = {name.lower() for name in options.column} or given or {column.name.lower() for column in rules.columns}
@@ -156,8 +167,8 @@ def _filling(
     guarded = {name: fields for name, fields in replaced_inputs.items() if name.lower() in filled}
     return replace(
         rules,
-        preserved=frozenset(each.name for each in rules.columns if each.name.lower() not in filled | inputs),
-        completed=frozenset(each.name for each in rules.columns if each.name.lower() in inputs - filled),
+        preserved=frozenset(col.name for col in rules.columns if col.name.lower() not in filled | inputs),
+        completed=frozenset(col.name for col in rules.columns if col.name.lower() in inputs - filled),
         keeps_values=not options.allow_nulls,
         may_be_shared=may_be_shared,
         replaced_inputs={} if options.allow_nulls else guarded,

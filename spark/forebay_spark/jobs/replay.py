@@ -1,7 +1,7 @@
-"""Publish messages from an archive to a Store again, selected by queue, time range or SQL predicate.
+"""Publish archived messages to a Store again, selected by queue, time range or SQL predicate.
 
-The messages of each queue are published in the order in which they were received. They are marked with headers, so
-that this archive does not store them again, and stay in their virtual host.
+The messages of each queue are published in the order in which they were received, and stay in their original virtual
+host. They get headers that identify them as replayed, so that this archive does not store them a second time.
 """
 
 import argparse
@@ -34,7 +34,7 @@ from forebay_spark.storage import ArrowFiles, arrow_files, lacks_connector, open
 log = logging.getLogger(__name__)
 
 MAX_TASKS = 64
-"""Queues that can be published at once."""
+"""Maximum number of tasks, and so of queues that are published at once."""
 MIN_RATE = 0.001
 
 
@@ -49,7 +49,7 @@ def rate(text: str) -> float:
 
 
 def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
-    """Publish the selection, and return its size."""
+    """Publish the selected archived messages to the Store, and return their number and size."""
     if options.since and options.until and options.since >= options.until:
         raise OptionError(f"--from {options.since} is not before --until {options.until}: swap or widen them")
     endpoint = StoreEndpoint(options.store, options.tls)
@@ -74,11 +74,11 @@ def run(options: argparse.Namespace, spark: SparkSession) -> JobResult:
     else:
         messages = _filter(spark, selection, options.where, has_bodies=files is not None)
         outcomes = _publish_rows(replay, messages, tasks)
-    totals = {"rows": sum(each.rows for each in outcomes), "bytes": sum(each.body_bytes for each in outcomes)}
+    totals = {"rows": sum(one.rows for one in outcomes), "bytes": sum(one.body_bytes for one in outcomes)}
     failures = [
-        f"{each.queue}: {_problem(spark, each)}. To resume, repeat the replay with --run-id {replay.run_id}"
-        for each in sorted(outcomes, key=lambda each: each.queue)
-        if each.problem or each.missing
+        f"{outcome.queue}: {_problem(spark, outcome)}. To resume, repeat the replay with --run-id {replay.run_id}"
+        for outcome in sorted(outcomes, key=lambda result: result.queue)
+        if outcome.problem or outcome.missing
     ]
     if not failures:
         receipt.write(totals["rows"])
@@ -102,7 +102,11 @@ def _text(option: str, value: str | None) -> str:
 
 
 def _direct_access(spark: SparkSession, selection: Selection) -> ArrowFiles | None:
-    """Return the means to read the files with Arrow, or None if only Hadoop can, or a body may be missing."""
+    """Return an Arrow file system with which tasks can read the selected files without Spark SQL.
+
+    Return None if only Hadoop can access the files, or if some rows may lack a body and must be checked by a query
+    first.
+    """
     try:
         files = arrow_files(selection.root, spark, lasting=True)
     except OptionError:  # only Hadoop can reach the files
@@ -116,7 +120,10 @@ def _direct_access(spark: SparkSession, selection: Selection) -> ArrowFiles | No
 def _publish_files(
     spark: SparkSession, replay: Replay, selection: Selection, files: ArrowFiles, tasks: int
 ) -> list[Outcome]:
-    """Run plain tasks, whose rows never enter the JVM."""
+    """Publish the archived messages in the selected files, and return the result for each queue.
+
+    The files are read by RDD tasks in Python, so their rows do not pass through the JVM.
+    """
     queues = defaultdict(list)
     for file in selection.files:
         queues[file.queue].append(file)
@@ -127,7 +134,10 @@ def _publish_files(
 
 
 def _filter(spark: SparkSession, selection: Selection, where: str | None, *, has_bodies: bool) -> DataFrame:
-    """Return the rows to publish. Raises `OptionError` or `DroppedBodyError`."""
+    """Return a DataFrame of the archived messages to replay, filtered by the SQL condition `where`.
+
+    Raises `OptionError` if the condition is invalid, or `DroppedBodyError` if a message was archived without its body.
+    """
     messages = selection.to_frame(spark, include_properties=True, include_mqtt_origin=True, include_dead_letter=True)
     try:
         messages = messages if where is None else messages.where(where)

@@ -1,6 +1,8 @@
-"""Holds back changes: all those of a paused or blocked service, or those for which there is no room.
+"""Builds configurations that leave out some changes to the resources.
 
-A change that is held back still takes access away; see `forebay.api.narrowing`.
+All changes are left out while a service is paused or blocked by an error. Individual changes are left out if they would
+make the configuration too large. In both cases, any access that a change revokes is still revoked; see
+`forebay.api.narrowing`.
 """
 
 import json
@@ -22,53 +24,71 @@ USER = "StoreUser"
 
 @dataclass(frozen=True)
 class Fitted:
-    """A configuration after an attempt to make it fit."""
+    """A service's configuration after it was reduced to fit the size limit.
+
+    `held` lists the child resources whose changes had to be left out.
+    """
 
     composition: Composition
     encoding: Encoding
     held: Collection[Identity] = ()
-    """The children whose changes are held back."""
+    """The child resources whose changes were left out to keep the configuration within its size limit."""
     excess: str = ""
-    """Why they are."""
+    """A message that says which size limit the unreduced configuration exceeds.
+
+    It is empty if no changes were left out.
+    """
 
 
 def held_service(running: Body, stated: Body) -> Body:
-    """Return the stored manifest of a service without the access that its present spec takes away."""
+    """Return the manifest that a service is `running` with, without the access that the user has since revoked.
+
+    `stated` is the service's current manifest in the cluster. Its other changes are ignored.
+    """
     identity = identity_of(running)
     return narrowed(ConfigDocument(1, (running,)), StatedConfig({identity: stated}, {}), identity).manifests[0]
 
 
 def all_held(stored: Composition, stated: Composition, service: Body) -> Composition:
-    """Return the stored configuration without the access that the stated one and the service's spec take away."""
+    """Return the configuration for a service that is paused or blocked by an error.
+
+    It is the last saved configuration, `stored`, without any access that the current resources (`stated`) revoke. All
+    other changes are ignored.
+    """
     identity = identity_of(service)
     hosts = stored.entries[identity].manifest["spec"].get("virtualHosts")
     has_same_hosts = hosts == service["spec"].get("virtualHosts")
-    users = (each for each in stored.entries if each[0] == USER)
-    changed = {each for each in users if not (has_same_hosts and stored.has_same(each, stated))}
+    users = (user for user in stored.entries if user[0] == USER)
+    changed = {user for user in users if not (has_same_hosts and stored.has_same(user, stated))}
     document = _held(stored, stated, service, {identity, *changed})
     return composed(document.manifests, document.secrets, stored)
 
 
 def without_changed_users(composition: Composition, stored: Composition) -> Composition:
-    """Leave out the users that differ from their stored form, because there is no room even for that."""
-    kept = (each for each in composition.entries if each[0] != USER or stored.has_same(each, composition))
-    return composed([composition.entries[each].manifest for each in kept], composition.secrets, composition)
+    """Return a Store's configuration without the users that are new or differ from the `stored` configuration.
+
+    This is the last resort for meeting the size limit.
+    """
+    kept = (key for key in composition.entries if key[0] != USER or stored.has_same(key, composition))
+    return composed([composition.entries[key].manifest for key in kept], composition.secrets, composition)
 
 
 def fitted(
     stated: Composition, stored: Composition | None, service: Identity, encode: Callable[[Composition], Encoding]
 ) -> Fitted:
-    """Hold back the children that have grown most, until the configuration fits or none is left.
+    """Reduce a configuration to the size limit by leaving out changes to child resources, such as queues.
 
-    Nothing is held back without a stored configuration, because the service would detach the data of an omitted child.
+    The changes that add the most bytes are left out first. The result can still be too large once no child that grew is
+    left. If there is no `stored` configuration with earlier versions to fall back on, nothing is left out, because the
+    service would stop serving the data of a missing child.
     """
     result = Fitted(stated, encode(stated))
     excess = result.encoding.excess
     if not excess or stored is None or service not in stored.entries:
         return result
-    changed = (each for each in stated.entries if each[0] in CHILD_KINDS and not stored.has_same(each, stated))
-    growth = {each: _size(stated, each) - _size(stored, each) for each in changed}
-    grown = sorted((each for each in growth if growth[each] > 0), key=lambda each: -growth[each])
+    changed = (key for key in stated.entries if key[0] in CHILD_KINDS and not stored.has_same(key, stated))
+    growth = {child: _size(stated, child) - _size(stored, child) for child in changed}
+    grown = sorted((child for child in growth if growth[child] > 0), key=lambda child: -growth[child])
     count = 0
     while result.encoding.excess and count < len(grown):
         count = 2 * count + 1
@@ -80,33 +100,38 @@ def fitted(
 
 def _with_held(stated: Composition, stored: Composition, service: Identity, held: Container[Identity]) -> Composition:
     document = _held(stored, stated, stated.entries[service].manifest, held)
-    former = {identity_of(each): each for each in document.manifests}
-    others = composed([entry.manifest for each, entry in stated.entries.items() if each not in held], stated.secrets)
+    former = {identity_of(manifest): manifest for manifest in document.manifests}
+    others = composed([entry.manifest for key, entry in stated.entries.items() if key not in held], stated.secrets)
     secrets = {
         name: {**document.secrets.get(name, {}), **others.secrets.get(name, {})}
         for name in (*document.secrets, *others.secrets)
     }
-    manifests = (former.get(each) if each in held else entry.manifest for each, entry in stated.entries.items())
+    manifests = (former.get(key) if key in held else entry.manifest for key, entry in stated.entries.items())
     return composed(filter(None, manifests), secrets, stated)
 
 
 def _held(stored: Composition, stated: Composition, service: Body, held: Container[Identity]) -> ConfigDocument:
     identity = identity_of(service)
-    manifests = {each: entry.manifest for each, entry in stated.entries.items()} | {identity: service}
+    manifests = {key: entry.manifest for key, entry in stated.entries.items()} | {identity: service}
     config = StatedConfig(manifests, stated.secrets)
-    document = narrowed(stored.at(1), config, identity, lambda each: identity_of(each) in held)
+    document = narrowed(stored.at(1), config, identity, lambda manifest: identity_of(manifest) in held)
     confined = _within_grants(document.manifests, stored.entries[identity].manifest, service)
     return ConfigDocument(1, tuple(confined), document.secrets)
 
 
 def _within_grants(manifests: Iterable[Body], before: Body, service: Body) -> Iterable[Body]:
-    """Suspend the queues, exchanges and policies of teams that a changed grant no longer covers."""
-    previous = {each.namespace: each for each in stated_grants(before["spec"])}
-    grants = {each.namespace: each for each in stated_grants(service["spec"])}
+    """Yield a Store's manifests, restricted to what the Store now allows other namespaces to use.
+
+    `before` and `service` are the Store's old and new manifests. If `spec.grants` no longer covers a resource of
+    another namespace, that resource is yielded in a suspended form, which keeps its messages but moves none. Users are
+    yielded unchanged.
+    """
+    previous = {grant.namespace: grant for grant in stated_grants(before["spec"])}
+    grants = {grant.namespace: grant for grant in stated_grants(service["spec"])}
     changed = {namespace for namespace, grant in previous.items() if grants.get(namespace) != grant}
-    for each in manifests:
-        is_concerned = changed and each["kind"] != USER and home_namespace(each) in changed
-        yield retained(each, grants.get(home_namespace(each))) if is_concerned else each
+    for manifest in manifests:
+        is_concerned = changed and manifest["kind"] != USER and home_namespace(manifest) in changed
+        yield retained(manifest, grants.get(home_namespace(manifest))) if is_concerned else manifest
 
 
 def _size(composition: Composition, identity: Identity) -> int:

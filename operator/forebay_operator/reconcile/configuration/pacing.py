@@ -1,7 +1,8 @@
-"""Divides a bulk apply, so that a Store gets what takes access away first, and then the rest in batches.
+"""Sends large numbers of new queues and users to a Store in batches, after all other changes.
 
-A Store applies one configuration at a time, so a revocation would otherwise wait until thousands of resources are
-created. Only new queues and users wait, and none that could take over from something that was edited or deleted.
+A Store applies one configuration at a time. Without batches, a change that revokes access would have to wait until
+thousands of resources were created. A new queue or user is not postponed if it might replace a resource that was edited
+or deleted.
 """
 
 from collections.abc import Iterator, Sequence, Set
@@ -23,33 +24,42 @@ NEW_PASSWORD_FILES_PER_PASS = 2
 
 @dataclass(frozen=True)
 class Division:
-    """The children that a reconcile leaves for later, by UID. All others are published first."""
+    """A plan for which of many new queues and users are sent to a Store now, and which in a later reconcile.
+
+    Changes to all other resources are sent first.
+    """
 
     batch: Set[str] = frozenset()
-    """The new ones that it publishes next."""
+    """The UIDs of the new queues and users that this reconcile sends to the Store, after the other changes."""
     postponed: Set[str] = frozenset()
-    """The new ones that wait for another reconcile."""
+    """The UIDs of the new queues and users that are left out of the Store's configuration until a later reconcile."""
     tried: Set[str] = frozenset()
-    """The new ones that have had their turn. Those that were refused must not fill every batch."""
+    """The UIDs of the new queues and users that have already been sent to the Store once.
+
+    They do not count toward later batches. Otherwise, resources that are rejected could fill every batch.
+    """
 
 
 def divide(sources: ConfigSources, stored: Composition, earlier: Division) -> Division:
-    """Select the next batch among the admitted children. `earlier` is the last division that was published."""
-    candidates = (each for each in sources.children if each["kind"] in (STORE_QUEUE.kind, STORE_USER.kind))
-    new = [each for each in candidates if configured_identity(each) not in stored.entries]
-    waiting = [each for each in new if uid_of(each) not in earlier.tried]
+    """Choose which new queues and users to publish now, and which to postpone.
+
+    `earlier` is the last choice that was published.
+    """
+    candidates = (child for child in sources.children if child["kind"] in (STORE_QUEUE.kind, STORE_USER.kind))
+    new = [child for child in candidates if configured_identity(child) not in stored.entries]
+    waiting = [child for child in new if uid_of(child) not in earlier.tried]
     # A small apply overtakes the rest of a large one, and each batch changes few parts of the configuration.
-    waiting.sort(key=lambda each: (uid_of(each) in earlier.postponed, part_of(name_of(each))))
-    queues = _additional_queues([each for each in waiting if each["kind"] == STORE_QUEUE.kind], sources, stored)
-    users = _additional_users([each for each in waiting if each["kind"] == STORE_USER.kind], sources, stored)
+    waiting.sort(key=lambda child: (uid_of(child) in earlier.postponed, part_of(name_of(child))))
+    queues = _additional_queues([child for child in waiting if child["kind"] == STORE_QUEUE.kind], sources, stored)
+    users = _additional_users([child for child in waiting if child["kind"] == STORE_USER.kind], sources, stored)
     batch = set(map(uid_of, (*queues[:NEW_QUEUES_PER_PASS], *_first_users(users))))
     postponed = set(map(uid_of, (*queues, *users))) - batch
     return Division(batch, postponed, set(map(uid_of, new)) - postponed)
 
 
 def without(children: Sequence[Body], uids: Set[str]) -> Sequence[Body]:
-    """Return the children that have other UIDs."""
-    return [each for each in children if uid_of(each) not in uids] if uids else children
+    """Return the child resources of a service, except those whose UIDs are in `uids`."""
+    return [child for child in children if uid_of(child) not in uids] if uids else children
 
 
 def uid_of(child: Body) -> str:
@@ -58,30 +68,38 @@ def uid_of(child: Body) -> str:
 
 
 def _additional_queues(new: list[Body], sources: ConfigSources, stored: Composition) -> list[Body]:
-    """Leave out those that have the name of a changed queue, or could take over the bindings of their namespace."""
+    """Return the new queues that can safely be created in a later batch.
+
+    A new queue cannot wait if an edited or deleted resource has the same queue name or comes from the same namespace.
+    It might be taking over that resource's data or bindings.
+    """
     if not new:
         return []
-    present = {identity_of(each): each for each in sources.children}
+    present = {identity_of(child): child for child in sources.children}
     changed = [
         entry.manifest
         for identity, entry in stored.entries.items()
         if identity[0] not in (STORE.kind, STORE_USER.kind)
         if identity not in present or not entry.matches(present[identity])
     ]
-    names = {_queue_name(each) for each in changed if each["kind"] == STORE_QUEUE.kind}
+    names = {_queue_name(child) for child in changed if child["kind"] == STORE_QUEUE.kind}
     namespaces = set(map(home_namespace, changed))
-    return [each for each in new if _queue_name(each) not in names and home_namespace(each) not in namespaces]
+    return [queue for queue in new if _queue_name(queue) not in names and home_namespace(queue) not in namespaces]
 
 
 def _additional_users(new: list[Body], sources: ConfigSources, stored: Composition) -> list[Body]:
-    """Leave out those that have a login of a changed user, and the anonymous user, which takes over another's."""
+    """Return the new users that can safely be created in a later batch.
+
+    A new user cannot wait if it has a login name of an edited or deleted user, or if it is the user for anonymous MQTT
+    clients. It then replaces another user.
+    """
     if not new:
         return []
-    users = (each for each in sources.children if each["kind"] == STORE_USER.kind)
+    users = (child for child in sources.children if child["kind"] == STORE_USER.kind)
     released = released_logins(stored, users, sources.secrets)
     if anonymous := sources.service["spec"].get("mqtt", {}).get("anonymousUser"):
         released.add(anonymous)
-    return [each for each in new if not released or released.isdisjoint(logins_of(each, sources.secrets))]
+    return [user for user in new if not released or released.isdisjoint(logins_of(user, sources.secrets))]
 
 
 def _first_users(users: Sequence[Body]) -> Iterator[Body]:

@@ -30,75 +30,107 @@ from forebay_operator.resources.pod_spec import published_defaults
 from forebay_operator.team_names import is_foreign, relocated
 
 GENERATED = "forebay.dev/generated-password"
-"""The annotation that tells a generated password from a copied one, which must end with its `passwordFrom`."""
+"""The annotation on a user's Secret that says whether the operator generated the password in it.
+
+A password that was copied from `passwordFrom` must not be mistaken for a generated one, or it would stay valid after
+that field is removed.
+"""
 SECOND = "secondPasswordFrom"
 MAX_PASSWORD_BYTES = 256
-"""For users of other namespaces, which share the size of the configuration."""
+"""Maximum size in bytes of the password of a StoreUser in another namespace than its Store.
+
+Passwords count toward the size limit of the Store's configuration, which all namespaces share.
+"""
 WRITES_PER_PASS = 50
-"""Further Secrets wait for the next pass, so that a revocation does not wait for a thousand of them."""
+"""Limit on the StoreUser Secrets that one reconcile writes. Changes, verifications and retries count separately.
+
+Without a limit, revoking a user's access could have to wait for thousands of writes. It does not apply to the first
+read of a Secret with a generated password, because that password would otherwise be revoked.
+"""
 CONCURRENT_WRITES = 16
 MAX_AGE = timedelta(hours=12)
-"""After this time, even an unchanged Secret is compared in full, which renews its certificate."""
+"""How long a user's Secret may go without a full check while it appears unchanged.
+
+The full check also renews the certificate in the Secret if that is due.
+"""
 
 
 class Provided(NamedTuple):
-    """A user without any problem as the Store needs it, and what that followed from."""
+    """The cached result of filling in a StoreUser's credentials for the Store's configuration.
+
+    It includes the inputs, so that the result can be reused until one of them changes.
+    """
 
     source: Body
     store_inputs: str
     used: Mapping[str, Mapping[str, str] | None]
-    """The Secrets that it refers to."""
+    """The values of the Secrets that the StoreUser refers to, by `namespace/name`; None for a missing Secret."""
     body: Body
     added: Mapping[str, Mapping[str, str]]
-    """The Secret values that `body` refers to."""
+    """The Secret values to add to the Store's configuration for this user, by `namespace/name` and key.
+
+    The user's manifest in `body` refers to them.
+    """
 
 
 class Seen(NamedTuple):
-    """A user's Secret as it was last read or written."""
+    """Records the resourceVersion that a StoreUser's Secret had when the operator last read or wrote it."""
 
     name: str
-    """`namespace/name`."""
+    """The Secret's `namespace/name`."""
     version: str
-    """Empty if it did not exist."""
+    """The Secret's resourceVersion, or an empty string if it did not exist."""
     time: datetime
 
 
 @dataclass
 class WrittenSecret:
-    """What is known about a user's Secret."""
+    """The cached state of the Secret that the operator writes for one StoreUser."""
 
     inputs: tuple[str, ...] = field(default=(), repr=False)
-    """What it was built from, besides the user's spec; empty if it has to be written."""
+    """The password and a digest of the Store's settings from which the user's Secret was last built.
+
+    A change in them causes a rewrite. An empty tuple forces one.
+    """
     password: str = field(default="", repr=False)
-    """The generated password, if it has one."""
+    """The generated password in the Secret, or an empty string if there is none."""
     seen: Seen | None = None
     is_deferred: bool = False
-    """Whether it is outdated, and waits for a later pass."""
+    """Whether the Secret is outdated, but its write was deferred to a later reconcile."""
     is_unverified: bool = False
-    """Whether the current verification has yet to compare it with the cluster's."""
+    """Whether the Secret still has to be read and compared with this cached state in the current periodic check."""
     issue: ResourceIssue | None = None
-    """Why the last write from these inputs failed."""
+    """The reason why the last write of the Secret failed, or None."""
     parsed: tuple[Body, StoreUser] | None = field(default=None, repr=False)
-    """The user's spec, and its model."""
+    """A cache of the StoreUser's spec as a dictionary, together with the `StoreUser` object parsed from it."""
     provided: Provided | None = field(default=None, repr=False)
-    """The result of an earlier pass, if nothing is left to do."""
+    """The cached manifest of the user with its credentials filled in for the Store's configuration.
+
+    It is None if the manifest has to be built again.
+    """
 
     @property
     def is_read(self) -> bool:
-        """Whether `password` is known."""
+        """Whether the Secret has been read, so that `password` is known."""
         return self.seen is not None
 
 
 @dataclass
 class UserSecrets:
-    """One pass over the users of a Store. A problem with one user's Secret affects no other user."""
+    """Writes the Secrets of a Store's users during one reconcile. A refused write affects no other user."""
 
     context: ReconcileContext
     store: Store
     trusted: bytes | None
-    """The CAs that verify the Store's certificate; None to write nothing, because the Store is paused or blocked."""
+    """The CA bundle to put in the users' Secrets, with which they verify the Store's certificate.
+
+    None means that no Secrets are written, because the Store is paused or blocked by an error.
+    """
     written: dict[str, WrittenSecret]
-    """By the user's UID. It outlives the pass, so that only `Depth.VERIFY` reads Secrets again."""
+    """The cached state of each user's Secret, by the user's UID.
+
+    It is kept between reconciles, so that only the periodic full reconcile has to read the Secrets again.
+    """
     depth: Depth
     issues: dict[Identity, ResourceIssue] = field(default_factory=dict)
     _writes: int = field(default=0, init=False)
@@ -109,15 +141,18 @@ class UserSecrets:
     _outdated_lock: asyncio.Lock = field(default_factory=asyncio.Lock, init=False)
 
     async def provide(self, sources: ConfigSources, paused: Collection[Identity]) -> ConfigSources:
-        """Write the Secrets, and return the sources with each user as the Store needs it."""
+        """Write the connection Secret of each StoreUser, and return the inputs for the Store's configuration.
+
+        The result is `sources` with each user's credentials filled in.
+        """
         # An unfinished verification continues, or it might never reach the last users.
-        if self.depth >= Depth.VERIFY and not any(each.is_unverified for each in self.written.values()):
+        if self.depth >= Depth.VERIFY and not any(item.is_unverified for item in self.written.values()):
             self._begin_verification()
         secrets = dict(sources.secrets)
-        children = [each for each in sources.children if each["kind"] != STORE_USER.kind]
-        users = [each for each in sources.children if each["kind"] == STORE_USER.kind]
-        children += [each for each in users if paused and identity_of(each) in paused]
-        active = [each for each in users if not (paused and identity_of(each) in paused)]
+        children = [child for child in sources.children if child["kind"] != STORE_USER.kind]
+        users = [child for child in sources.children if child["kind"] == STORE_USER.kind]
+        children += [user for user in users if paused and identity_of(user) in paused]
+        active = [user for user in users if not (paused and identity_of(user) in paused)]
         for child, result in await self._provide_all(active, sources.secrets):
             if isinstance(result, Provided):
                 children.append(result.body)
@@ -138,25 +173,34 @@ class UserSecrets:
         return replace(sources, children=children, secrets=secrets)
 
     def _end_verification(self) -> None:
-        """Leave the Secrets that the current verification has not reached to the next one."""
-        for each in self.written.values():
-            each.is_unverified = False
+        """End the current periodic check of the StoreUsers' Secrets.
+
+        Secrets that have not been checked yet are left for the next periodic check.
+        """
+        for written in self.written.values():
+            written.is_unverified = False
 
     async def _provide_all(
         self, users: Sequence[Body], secrets: SecretValues
     ) -> list[tuple[Body, Provided | BaseException]]:
-        """Write the Secrets concurrently, because a busy API server takes long to answer each request."""
-        known = [(each, self._unchanged(each, secrets)) for each in users]
-        due = [each for each, provided in known if provided is None]
-        results = await asyncio.gather(*(self._provided(each, secrets) for each in due), return_exceptions=True)
-        return [*((each, provided) for each, provided in known if provided), *zip(due, results, strict=True)]
+        """Write each StoreUser's Secret, and return each user with its filled-in credentials or its error.
+
+        The users are processed concurrently, because a busy API server is slow to answer each request.
+        """
+        known = [(user, self._unchanged(user, secrets)) for user in users]
+        due = [user for user, provided in known if provided is None]
+        results = await asyncio.gather(*(self._provided(user, secrets) for user in due), return_exceptions=True)
+        return [*((user, provided) for user, provided in known if provided), *zip(due, results, strict=True)]
 
     def _begin_verification(self) -> None:
-        for each in self.written.values():
-            each.is_unverified = not self._is_unchanged(each)
+        for written in self.written.values():
+            written.is_unverified = not self._is_unchanged(written)
 
     def _is_unchanged(self, written: WrittenSecret) -> bool:
-        """Return whether the watch shows a Secret as it was recently seen."""
+        """Return whether a user's Secret can be assumed to be unchanged, without reading it.
+
+        That is the case if it was last read or written within `MAX_AGE`, and the watch still reports the same version.
+        """
         seen = written.seen
         if seen is None or not seen.time <= self.context.now() < seen.time + MAX_AGE:
             return False
@@ -174,7 +218,10 @@ class UserSecrets:
         return written.parsed[1]
 
     def _unchanged(self, body: Body, secrets: SecretValues) -> Provided | None:
-        """Return the earlier result for a user, if it still holds."""
+        """Return the cached manifest of a StoreUser with its credentials filled in.
+
+        Return None if there is none, or if the user, its Secrets or the Store have changed since it was built.
+        """
         written = self.written.get(body["metadata"]["uid"])
         if written is None or written.is_unverified or self.trusted is None:
             return None
@@ -195,7 +242,10 @@ class UserSecrets:
         return provided
 
     async def _user(self, body: Body, secrets: SecretValues, values: dict[str, dict[str, str]]) -> Body:
-        """Return a user as the Store needs it, and add the Secret values that it refers to to `values`."""
+        """Return a StoreUser's manifest with its credentials filled in for the Store's configuration.
+
+        The Secret values that this manifest refers to are added to `values`.
+        """
         user = self._parsed(body)
         spec, namespace = user.spec, user.metadata.namespace
         field_name = "passwordHashFrom" if spec.password_hash_from else "passwordFrom"
@@ -208,7 +258,7 @@ class UserSecrets:
                 problem = f"Secret {name} is missing, or has no text under key {key}: add it"
                 raise MissingError("SecretMissing", f"spec.{field_name}.secretRef: {problem}")
             value = texts[key]
-        # Trimmed as the Store does.
+        # Trim the password in the same way as the Store does.
         password = await self._ensure(user, value.removeprefix("\ufeff").rstrip("\r\n") if spec.password_from else "")
         value = value if spec.has_credentials else password
         if is_foreign(body):
@@ -223,13 +273,17 @@ class UserSecrets:
         if source or value:
             values.setdefault(f"{self.store.metadata.namespace}/{name}", {})[key] = value
             added[field_name] = {"secretRef": {"name": name, "key": key}}
-        kept = {each: setting for each, setting in body["spec"].items() if each != SECOND}
+        kept = {field: setting for field, setting in body["spec"].items() if field != SECOND}
         return body | {"spec": kept | added | self._second_password(user, name_of(body), secrets, values)}
 
     def _second_password(
         self, user: StoreUser, configured_name: str, secrets: SecretValues, values: dict[str, dict[str, str]]
     ) -> Body:
-        """Return that field as the Store needs it. A user whose second password is unusable keeps its first."""
+        """Return the `secondPasswordFrom` field for a user's manifest in the Store's configuration.
+
+        If the second password is missing, or is too long to be copied from another namespace, the problem is recorded
+        and an empty dict is returned. The user can then log in only with its first password.
+        """
         if user.spec.second_password_from is None:
             return {}
         reference = user.spec.second_password_from.secret_ref
@@ -248,7 +302,10 @@ class UserSecrets:
         return {SECOND: {"secretRef": {"name": configured_name, "key": SECOND}}}
 
     async def _ensure(self, user: StoreUser, password: str) -> str:
-        """Write a user's Secret if necessary, and return the generated password that it is known to hold."""
+        """Write a StoreUser's Secret if it is outdated.
+
+        Return the password that the operator generated for the user, or an empty string if none is known.
+        """
         written = self.written[user.metadata.uid]
         if self.trusted is None:
             is_due = self.depth >= Depth.VERIFY and not self._is_unchanged(written)
@@ -258,7 +315,7 @@ class UserSecrets:
                 await self._attempt(user, written, self._read(user, written))
             return written.password
         inputs = password, self._store_inputs
-        if self._takes_turn(user, written, is_retry=written.inputs == inputs):
+        if self._should_write_now(user, written, is_retry=written.inputs == inputs):
             written.issue = await self._attempt(user, written, self._write(user, password, written, self.trusted))
             written.inputs = inputs
             written.is_unverified = False
@@ -267,10 +324,13 @@ class UserSecrets:
             self.issues[user.identity] = written.issue
         return written.password
 
-    def _takes_turn(self, user: StoreUser, written: WrittenSecret, *, is_retry: bool) -> bool:
-        """Return whether to write a Secret in this pass."""
+    def _should_write_now(self, user: StoreUser, written: WrittenSecret, *, is_retry: bool) -> bool:
+        """Return whether to write a user's Secret in this reconcile, or leave it for a later one.
+
+        Each reconcile makes only a limited number of writes, and this call counts toward that limit.
+        """
         if is_retry and written.is_unverified:
-            # These have their own limit, so that no new or changed user waits for them.
+            # Verifications have their own limit, so that no new or changed user waits for them.
             self._verifications += 1
             return self._verifications <= WRITES_PER_PASS
         if is_retry:

@@ -67,9 +67,9 @@ def _json(stats: Json) -> Page:
 def _html(stats: Json) -> Page:
     tables = [table(stats) for table in (_queue, _forwarders, _scheduled, _swarms, _requests, _largest)]
     alerts = [
-        Badge(f"Forwarder {each['name']} is {each['condition'].lower()}: {_reason(each)}", _HEALTH[each["condition"]])
-        for each in stats["forwarders"]
-        if _HEALTH[each["condition"]] in (Health.FAILED, Health.WARNING)
+        Badge(f"Forwarder {item['name']} is {item['condition'].lower()}: {_reason(item)}", _HEALTH[item["condition"]])
+        for item in stats["forwarders"]
+        if _HEALTH[item["condition"]] in (Health.FAILED, Health.WARNING)
     ]
     return Page(render_status_page("Tracker", tables, alerts=alerts).encode(), b"text/html; charset=utf-8")
 
@@ -116,20 +116,20 @@ def _forwarders(stats: Json) -> Table:
     )
     rows = [
         [
-            each["name"],
-            each["tracker"],
-            Badge(each["condition"].lower(), _HEALTH[each["condition"]]),
-            _reason(each),
-            each["failures"],
-            each["sample_count"],
-            _or_blank(each["avg_response_time_ms"]),
-            _or_blank(each["seconds_since_last_announce"]),
-            each["last_error"],
-            _or_blank(each["seconds_since_last_error"]),
-            each["warning"],
-            each["held_jobs"],
+            item["name"],
+            item["tracker"],
+            Badge(item["condition"].lower(), _HEALTH[item["condition"]]),
+            _reason(item),
+            item["failures"],
+            item["sample_count"],
+            _or_blank(item["avg_response_time_ms"]),
+            _or_blank(item["seconds_since_last_announce"]),
+            item["last_error"],
+            _or_blank(item["seconds_since_last_error"]),
+            item["warning"],
+            item["held_jobs"],
         ]
-        for each in stats["forwarders"]
+        for item in stats["forwarders"]
     ]
     return Table("Forwarders", heads, rows)
 
@@ -140,9 +140,7 @@ def _reason(forwarder: Json) -> str:
 
 
 def _scheduled(stats: Json) -> Table:
-    rows = [
-        [each["info_hash"], each["forwarder"], f"{each['time_to_exec']:.0f}"] for each in stats["scheduled_announces"]
-    ]
+    rows = [[job["info_hash"], job["forwarder"], f"{job['time_to_exec']:.0f}"] for job in stats["scheduled_announces"]]
     return Table("Scheduled next", ("#info hash", "forwarder", ">in seconds"), rows)
 
 
@@ -184,7 +182,7 @@ class TrackerStatus(NamedTuple):
     largest: Sequence[tuple[bytes, Swarm]]
     """The largest swarms with their info hashes, largest first."""
     request_counters: Mapping[str, RequestCounters]
-    """By protocol."""
+    """The request counters of each protocol."""
     connections: int
     """Open HTTP connections."""
     min_interval: float = DEFAULT_MIN_INTERVAL
@@ -196,7 +194,9 @@ def stats_json(status: TrackerStatus) -> Json:
     queue, counters = status.queue, status.queue.counters
     # An info hash is enough to fetch a torrent, so the hashes on an allow list are not published.
     is_private = status.spec.torrents.mode is TorrentListMode.ALLOW
-    ordered = sorted(status.forwarders, key=lambda each: (_DISPLAY_ORDER.index(each.condition), each.name))
+    ordered = sorted(
+        status.forwarders, key=lambda forwarder: (_DISPLAY_ORDER.index(forwarder.condition), forwarder.name)
+    )
     return {
         "config": _config(status.spec, status.min_interval),
         "pending_jobs": queue.pending,
@@ -210,13 +210,13 @@ def stats_json(status: TrackerStatus) -> Json:
         "suspended_forwarders": _count(ordered, ForwarderCondition.SUSPENDED),
         "paused_forwarders": len(status.paused),
         "disabled_forwarders": [
-            {"name": each.name, "cause": each.cause or "", "reason": each.reason}
-            for each in ordered[:MAX_FORWARDERS]
-            if each.condition is ForwarderCondition.DISABLED
+            {"name": item.name, "cause": item.cause or "", "reason": item.reason}
+            for item in ordered[:MAX_FORWARDERS]
+            if item.condition is ForwarderCondition.DISABLED
         ],
         "forwarders": [
-            *(_forwarder(each) for each in ordered[:MAX_FORWARDERS]),
-            *(_paused(each) for each in status.paused[: max(0, MAX_FORWARDERS - len(ordered))]),
+            *(_forwarder(item) for item in ordered[:MAX_FORWARDERS]),
+            *(_paused(spec) for spec in status.paused[: max(0, MAX_FORWARDERS - len(ordered))]),
         ],
         "scheduled_announces": [
             {
@@ -257,7 +257,7 @@ def _config(spec: AnnouncerSpec, min_interval: float) -> Json:
 
 
 def _count(forwarders: Sequence[ForwarderStatus], condition: ForwarderCondition) -> int:
-    return sum(each.condition is condition for each in forwarders)
+    return sum(status.condition is condition for status in forwarders)
 
 
 def _counters(counters: RequestCounters) -> Json:

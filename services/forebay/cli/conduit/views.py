@@ -107,21 +107,21 @@ async def show_declarations(
     wanted = KINDS[kind] if kind else None
     async with ConduitClient.connect(address, tls) as client:
         node = await client.node()
-        found = [each async for each in client.declarations(prefix, peer_id=peer_id, kind=wanted)]
+        found = [entry async for entry in client.declarations(prefix, peer_id=peer_id, kind=wanted)]
     own = node.peer_id
-    if not found and peer_id not in {b"", own, *(each.peer_id for each in node.peers)}:
+    if not found and peer_id not in {b"", own, *(known.peer_id for known in node.peers)}:
         echo(f"Peer {peer} is not connected. `forebay conduit peers` shows the full IDs.", err=True)
     if output is Output.JSON:
-        print_json([hex_ids(message_to_dict(each)) for each in found])
+        print_json([hex_ids(message_to_dict(entry)) for entry in found])
     else:
-        print_table("", ("uri", "kind", ">number", "peer", "mode"), (declaration_row(each, own) for each in found))
+        print_table("", ("uri", "kind", ">number", "peer", "mode"), (declaration_row(entry, own) for entry in found))
 
 
-def declaration_row(each: pb.Declaration, own: bytes) -> tuple[object, ...]:
+def declaration_row(entry: pb.Declaration, own: bytes) -> tuple[object, ...]:
     """Format a declaration as a table row."""
-    who = "this node" if each.peer_id == own else each.peer_id.hex()
-    mode = enum_name(_MODE, each.mode) if each.mode else ""
-    return (each.uri, enum_name(_KIND, each.kind), each.rid, who, mode)
+    who = "this node" if entry.peer_id == own else entry.peer_id.hex()
+    mode = enum_name(_MODE, entry.mode) if entry.mode else ""
+    return (entry.uri, enum_name(_KIND, entry.kind), entry.rid, who, mode)
 
 
 async def run_query(
@@ -175,7 +175,7 @@ def parse_peer_id(where: str, text: str) -> bytes:
 def hex_ids(value: Any) -> Any:
     """Recursively convert bytes values, which are peer IDs, to hexadecimal strings."""
     if isinstance(value, dict):
-        return {name: hex_ids(each) for name, each in value.items()}
+        return {name: hex_ids(item) for name, item in value.items()}
     if isinstance(value, list):
-        return [hex_ids(each) for each in value]
+        return [hex_ids(item) for item in value]
     return value.hex() if isinstance(value, bytes) else value

@@ -28,7 +28,10 @@ URL_FILE = "console-url"
 
 
 class LocalSource:
-    """The services of a `ServiceGroup`, called through their gRPC listeners like any client would."""
+    """Gives the web console access to the services that `forebay up` runs in this process.
+
+    The console calls them through their gRPC listeners, like any other client.
+    """
 
     interval = 2.0
 
@@ -43,15 +46,17 @@ class LocalSource:
         self._resources: list[Resource] = []
 
     async def resources(self) -> Sequence[Resource]:
-        """Return the resources that are applied now, which may differ from the files."""
+        """Return the resources that the running services have applied, which may differ from the manifest files."""
         documents = {Ref(*identity): host.document for identity, host in self._group.hosts.items()}
-        if (revisions := [each.revision for each in documents.values()]) != self._revisions:
+        if (revisions := [document.revision for document in documents.values()]) != self._revisions:
             found = {service: self._group.resources[service].manifest()["spec"] for service in documents}
             for service, document in documents.items():
                 found.update(_specs_of(service, document.manifests))
             self._revisions, self._resources = revisions, [Resource(ref, spec) for ref, spec in found.items()]
         statuses = {identity: job.status for runner in self._runners for identity, job in runner.jobs.items()}
-        return [replace(each, status=statuses[each.ref]) if each.ref in statuses else each for each in self._resources]
+        return [
+            replace(entry, status=statuses[entry.ref]) if entry.ref in statuses else entry for entry in self._resources
+        ]
 
     @asynccontextmanager
     async def connect(self, service: Ref) -> AsyncIterator[Endpoint]:
@@ -68,18 +73,19 @@ class LocalSource:
 
 
 def _specs_of(service: Ref, manifests: Sequence[dict[str, Any]]) -> Iterator[tuple[Ref, Any]]:
-    """Yield the specs of a service, its children, and the kinds that no service runs.
+    """Yield the specs of a service, of its child resources, and of the resources that belong to no service.
 
-    Each service has the whole document, but only its own part is sure to be current.
+    `manifests` is that service's copy of the whole configuration. The resources of other services are skipped, because
+    this copy of them may be out of date.
     """
     for body in manifests:
-        each = objects.Resource(body)
+        manifest = objects.Resource(body)
         try:
-            ref = Ref(each.kind, str(each.metadata.get("namespace", "default")), each.name)
-            kind = RESOURCE_KINDS[each.kind]
-            parent = ref.sibling(kind.parent, kind.parent_of(each.spec).name)
+            ref = Ref(manifest.kind, str(manifest.metadata.get("namespace", "default")), manifest.name)
+            kind = RESOURCE_KINDS[manifest.kind]
+            parent = ref.sibling(kind.parent, kind.parent_of(manifest.spec).name)
             if not (kind.is_service or kind.parent) or service in (ref, parent):
-                yield ref, dict(each.spec)
+                yield ref, dict(manifest.spec)
         except (AttributeError, KeyError, TypeError, ValueError):
             continue  # the service has refused it, and reports that
 
@@ -88,22 +94,30 @@ def _specs_of(service: Ref, manifests: Sequence[dict[str, Any]]) -> Iterator[tup
 async def open_console(
     address: Address | None, group: "ServiceGroup", hosting: HostOptions, *runners: "LocalArchives | LocalCompactions"
 ) -> AsyncIterator[str]:
-    """Serve the console for the block, and yield its URL: empty without an address, or if it cannot be bound."""
+    """Run the web console for the duration of the `async with` block, and yield its URL.
+
+    The URL is empty, and no console runs, if `address` is None or cannot be bound.
+    """
     if address is None:
         yield ""
         return
-    listeners = (each for service in group.resources.values() for each in listener_addresses(service, hosting).values())
+    listeners = (
+        listen for service in group.resources.values() for listen in listener_addresses(service, hosting).values()
+    )
     async with ConsoleServer(address, lambda: LocalSource(group, hosting, *runners)) as server:
         url = ""
         try:
-            url = await server.start(reserved={parse_address(each).port for each in listeners})
+            url = await server.start(reserved={parse_address(listen).port for listen in listeners})
         except AddressError as error:
             log.warning("continuing without the console", problem=str(error))
         yield url
 
 
 def hide_url(url: str, data: Path) -> str:
-    """Write the console's URL to a private file, since output is often logged. Returns what to print instead."""
+    """Write the web console's URL to a private file, and return a text that says where to find it.
+
+    The URL itself is not printed, because a command's output often ends up in logs.
+    """
     path = data / URL_FILE
     try:
         path.unlink(missing_ok=True)

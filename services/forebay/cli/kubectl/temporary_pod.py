@@ -14,12 +14,18 @@ POD_SECONDS = 300
 POD_TIMEOUT = f"--timeout={POD_SECONDS}s"
 CHECK_INTERVAL = "--timeout=2s"
 FINAL_PHASES = ("Failed", "Succeeded", "InvalidImageName", "ErrImageNeverPull")
-"""Other causes can pass, for example when a cluster adds a node."""
+"""Pod phases and container waiting reasons after which a pod will never become ready.
+
+In any other state it is worth waiting. For example, a pending pod can start once the cluster adds a node.
+"""
 PART_OF = {"app.kubernetes.io/part-of": "forebay"}
 
 
 def as_temporary(name: str, template: Body) -> Body:
-    """Return a pod that is not restarted, and whose deletion does not wait for it."""
+    """Build a Pod manifest from a pod template, for a pod that is needed only while a command runs.
+
+    The pod is never restarted. Its termination grace period is one second, so that it is deleted quickly.
+    """
     spec = template["spec"] | {"restartPolicy": "Never", "terminationGracePeriodSeconds": 1}
     return {"apiVersion": "v1", "kind": "Pod", "metadata": template["metadata"] | {"name": name}, "spec": spec}
 
@@ -56,9 +62,9 @@ def _becomes_ready(kubectl: Kubectl, name: str) -> bool:
 
 
 def _latest_warning(kubectl: Kubectl, pod: Pod) -> str:
-    """Only Events say that a volume cannot be mounted."""
+    """Return the message of a pod's latest warning Event. Only Events report that a volume cannot be mounted."""
     events = []
     with suppress(KubectlError):  # The user may not be allowed to list them.
         events = kubectl.items("events", f"--field-selector=involvedObject.uid={pod.uid},type=Warning")
-    latest: Body = max(events, key=lambda each: each.get("lastTimestamp") or "", default={})
+    latest: Body = max(events, key=lambda event: event.get("lastTimestamp") or "", default={})
     return str(latest.get("message", ""))

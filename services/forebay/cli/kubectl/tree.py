@@ -10,7 +10,7 @@ from forebay.cli.kubectl.cluster import Inventory, not_found, parse_kind
 from forebay.cli.kubectl.objects import Pod, Resource
 
 CHILDREN = [name for name, kind in RESOURCE_KINDS.items() if kind.parent_field]
-"""Kinds that are displayed below a parent."""
+"""The resource kinds that belong to a parent resource, and appear below it in `kubectl forebay status`."""
 T = TypeVar("T", Pod, Resource)
 
 
@@ -30,22 +30,25 @@ class Branch:
 
     @classmethod
     def of(cls, resource: Resource, inventory: Inventory) -> Self:
-        """Build the branch rooted at a resource."""
+        """Build the tree of one resource for `kubectl forebay status`, with its pods and child resources."""
         key = resource.namespace, resource.kind, resource.name
         pods = [pod for pod in inventory.pods if (pod.namespace, *pod.owner) == key]
-        # Children have none of their own, which saves a scan for each of possibly thousands of peers.
+        # A child has no children of its own. Skipping the search matters, because there may be thousands of peers.
         children = [] if resource.kind in CHILDREN else _children(inventory, key)
         return cls(resource, _by_name(pods), [cls.of(child, inventory) for child in children])
 
 
 def trees(inventory: Inventory) -> list[Branch]:
-    """Return a tree for every Spill, service and orphaned child, ordered by namespace."""
-    keys = {(each.namespace, each.kind, each.name) for each in inventory.resources}
+    """Arrange all resources as trees for `kubectl forebay status`, ordered by namespace.
+
+    The roots are the Spills, the services, and any child resources whose parent does not exist.
+    """
+    keys = {(resource.namespace, resource.kind, resource.name) for resource in inventory.resources}
     roots = [
-        each
+        resource
         for kind in RESOURCE_KINDS
-        for each in _by_name(inventory.of(kind))
-        if kind not in CHILDREN or each.parent_key not in keys
+        for resource in _by_name(inventory.of(kind))
+        if kind not in CHILDREN or resource.parent_key not in keys
     ]
     return [Branch.of(root, inventory) for root in sorted(roots, key=lambda root: root.namespace)]
 
@@ -56,17 +59,17 @@ def find_trees(inventory: Inventory, text: str) -> list[Branch]:
     if not slash or not name:
         raise InputError(f"{text} is not a resource reference", "Specify KIND/NAME, e.g. outfeed/hub.")
     kind = parse_kind(word)
-    found = [each for each in inventory.of(kind) if each.name == name]
+    found = [resource for resource in inventory.of(kind) if resource.name == name]
     if not found:
-        raise not_found(kind, name, [each.name for each in inventory.of(kind)])
-    return [Branch.of(each, inventory) for each in found]
+        raise not_found(kind, name, [resource.name for resource in inventory.of(kind)])
+    return [Branch.of(resource, inventory) for resource in found]
 
 
 def _children(inventory: Inventory, key: tuple[str, str, str]) -> list[Resource]:
     """Return a resource's children, sorted by kind and name."""
-    found = [each for each in inventory.resources if each.parent_key == key]
-    return sorted(found, key=lambda each: (CHILDREN.index(each.kind), each.name))
+    found = [resource for resource in inventory.resources if resource.parent_key == key]
+    return sorted(found, key=lambda child: (CHILDREN.index(child.kind), child.name))
 
 
 def _by_name(objects: Sequence[T]) -> list[T]:
-    return sorted(objects, key=lambda each: each.name)
+    return sorted(objects, key=lambda resource: resource.name)

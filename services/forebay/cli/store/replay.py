@@ -22,19 +22,25 @@ from forebay.util.qualified_names import DEFAULT_HOST
 
 BATCH_MESSAGES = 256
 IDLE_SECONDS = 1.0
-"""Silence after which the queue is checked, because its messages may have expired."""
+"""Seconds without a delivery after which a replay checks whether the queue is empty.
+
+The messages that the replay is waiting for may have expired.
+"""
 RETRY_SECONDS = 30.0
 INTERRUPT_SECONDS = 1.0
 """Time that the messages in flight get to be confirmed after Ctrl-C."""
 
 
 class Replay:
-    """Moves the messages of one queue."""
+    """Republishes the dead letters in one queue, and removes each from that queue once the Store confirms it."""
 
     def __init__(
         self, store: Store, queue: str, target: PublishTarget, *, all_queues: bool = False, host: str = DEFAULT_HOST
     ) -> None:
-        """`host` is the virtual host that `store` has chosen."""
+        """Prepare to republish the dead letters in `queue`.
+
+        `host` is the default virtual host of the client `store`.
+        """
         self.replayed = 0
         self._store = store
         self._queue = queue
@@ -42,7 +48,10 @@ class Replay:
         self._all_queues = all_queues
         self._host = host
         self._routed: set[tuple[str, str, str]] = set()
-        """Each exchange, address and only queue to which a message has been published."""
+        """The destinations to which this replay has already published a message.
+
+        Each is a tuple of the exchange, the routing key, and the queue to which delivery is restricted, if any.
+        """
 
     async def run(self, limit: int | None) -> None:
         """Replay up to `limit` messages. Raises `IncompleteError`, `NotStoredError` or `ServiceError`."""
@@ -65,7 +74,7 @@ class Replay:
                     await self._move(letters[: total - self.replayed], source, consumer, publisher)
                 finally:
                     # What was not replayed must not use up the queue's own delivery limit.
-                    for letter in takewhile(lambda each: not each.settled, reversed(letters)):
+                    for letter in takewhile(lambda earlier: not earlier.settled, reversed(letters)):
                         consumer.unread(letter)
                 if not await consumer.flush():
                     raise IncompleteError(
@@ -86,7 +95,7 @@ class Replay:
         self, letters: Sequence[Delivery], source: pb.QueueStatus, consumer: Consumer, publisher: Publisher
     ) -> None:
         has_target = self._target.route() is not None
-        known = list(takewhile(lambda each: has_target or is_dead_letter(each.message), letters))
+        known = list(takewhile(lambda letter: has_target or is_dead_letter(letter.message), letters))
         batch: list[tuple[Delivery, Message]] = []
         for letter in known:
             message = replayed_message(
@@ -94,7 +103,8 @@ class Replay:
             )
             check_routable(message, consumer)
             batch.append((letter, message))
-            # Nothing may overtake an unrouted message, which could then be requeued only at the cost of a delivery.
+            # Publish the first message of each route before any later one. If it is unrouted and a later message has
+            # overtaken it, requeuing it would use up one of its deliveries.
             route = exchange_of(message), message.address, message.only_queue
             if route not in self._routed or letter is known[-1]:
                 await self._publish(batch, publisher)
@@ -120,7 +130,7 @@ class Replay:
             letter.ack()
             self.replayed += 1
 
-        moving = asyncio.gather(*(move(*each) for each in batch), return_exceptions=True)
+        moving = asyncio.gather(*(move(*pair) for pair in batch), return_exceptions=True)
         try:
             outcomes = await asyncio.shield(moving)
         except asyncio.CancelledError:

@@ -1,11 +1,14 @@
-"""Finds the pod of a ConduitNode that has a durable subscription. Each pod has its own, and knows no others.
+"""Finds out which pod of a ConduitNode stores a given durable subscription.
 
-- A pod that does not answer may have the subscription, so it is not created elsewhere meanwhile.
-- Once a pod has the subscription, slow pods are awaited only to delete it, or if it refuses a consumer.
-- The only pod is reached through the Service, whose address survives a restart.
-- The pods know their number better than a Secret, which may be old.
-- A client that has never reached a pod, although the Service answers, can reach only the Service, and uses that.
-- A client asks with a call that it needs anyway, because its access rules may allow no other.
+Each pod has its own subscriptions, and does not know those of the other pods. So the client asks them all:
+
+- If a pod does not answer, the subscription is not created on another pod, because the silent pod may have it.
+- Once a pod reports the subscription, the client stops waiting for slow pods. It does wait for them to delete the
+  subscription, or if the pod that it found refuses a consumer.
+- A node with only one pod is called through its Kubernetes Service, whose address survives a restart.
+- The replica count that the pods report takes precedence over the client's Secret, which may be outdated.
+- If the Service answers but no pod has ever been reachable directly, the client uses only the Service.
+- The client searches with a gRPC method that it needs anyway, because its access rules may forbid other methods.
 """
 
 import asyncio
@@ -33,9 +36,15 @@ from forebay.util.library_log import LibraryLogger
 
 ANSWER_SECONDS = 5.0
 PROMPT_SECONDS = 0.25
-"""Time that the other pods get after an answer that makes theirs unnecessary."""
+"""Seconds that the remaining pods get to answer a search for a durable subscription.
+
+The time starts once one pod has reported the subscription or has denied access.
+"""
 SERVICE_ONLY_SECONDS = 300.0
-"""Time after which a client that could reach only the Service tries the pods again."""
+"""Seconds for which a client uses only the Kubernetes Service after it failed to reach any pod directly.
+
+It then tries the pods again.
+"""
 
 log = LibraryLogger(__name__)
 
@@ -43,7 +52,7 @@ Question = Callable[[ConduitServiceStub], Awaitable[Any]]
 
 
 class Purpose(Enum):
-    """What a client wants to do with a subscription."""
+    """What a client wants to do with a durable subscription once it has found the subscription's pod."""
 
     CREATE = "create"
     CONSUME = "consume"
@@ -63,7 +72,10 @@ class _Answer(NamedTuple):
 
     @property
     def is_consumed(self) -> bool:
-        """Whether the answer shows a consumer, as only that of `GetSubscription` can."""
+        """Whether this pod reports that the durable subscription has a consumer.
+
+        Only the response to a `GetSubscription` call has that information.
+        """
         return isinstance(self.response, pb.GetSubscriptionResponse) and self.response.subscription.consumed
 
     @property
@@ -72,12 +84,12 @@ class _Answer(NamedTuple):
 
     @property
     def ends_search(self) -> bool:
-        """Whether a search for a subscription can go on without the answers of the other pods."""
+        """Whether this pod has the subscription or denied access, so that the other pods' answers are not needed."""
         return self.is_reached and (self.has_subscription or self.is_denied)
 
     @property
     def replicas(self) -> int:
-        """The number of pods, or 0 if the answer does not tell."""
+        """The ConduitNode's replica count as this pod has reported it, or 0 if the pod did not report it."""
         return _replicas_in(self.error) if self.error else getattr(self.response, "replicas", 0)
 
 
@@ -85,17 +97,23 @@ _Survey = Callable[[Sequence[ClientChannel], Question], Awaitable[list[_Answer]]
 
 
 def stub_of(channel: ClientChannel) -> ConduitServiceStub:
-    """Return a stub that may be kept."""
+    """Return a stub that may be kept for long, because it always uses the channel's current certificates."""
     return cast("ConduitServiceStub", CurrentStub(channel, ConduitServiceStub))
 
 
 class Pods:
-    """The pods behind one client's address. The coroutines raise `ServiceError`."""
+    """Finds out which pods of a ConduitNode have a durable subscription, and keeps gRPC channels to them.
+
+    Its async methods raise `ServiceError` on failure.
+    """
 
     def __init__(
         self, service: ClientChannel, addresses: Callable[[], Sequence[str]] = tuple, tls: Directory | None = None
     ) -> None:
-        """`addresses` returns those of the present pods, in order. Without any, all calls go to `service`."""
+        """Prepare to call the pods of a ConduitNode, whose Kubernetes Service is reached through `service`.
+
+        `addresses` returns the addresses of the current pods, in order. If it returns none, all calls go to `service`.
+        """
         self._service = service
         self._addresses = addresses
         self._tls = tls
@@ -106,11 +124,19 @@ class Pods:
         self._is_closed = False
 
     async def locate(self, name: str, purpose: Purpose) -> list[ClientChannel]:
-        """Return the pods that have a subscription, those without a consumer first. If none has it, return pod 0."""
+        """Return channels to the pods that have the durable subscription `name`.
+
+        Pods where it has no consumer come first. If no pod has it, return the channel to pod 0. If the client calls
+        only the Service's address, return the channel to the Service.
+        """
         return await self._locate(name, purpose, _ask_all if purpose is Purpose.DELETE else _search)
 
     async def copies_to_consume(self, name: str) -> AsyncGenerator[ClientChannel, None]:
-        """Yield the pods to try. Slow ones are awaited only if the caller has found the others' copies in use."""
+        """Yield a channel to each pod that has a durable subscription named `name`.
+
+        The pods that answer quickly come first. Slower pods are waited for only if the caller keeps iterating, which it
+        does when the subscriptions found so far already have consumers.
+        """
         prompt = await self._locate(name, Purpose.CONSUME, _search)
         for channel in prompt:
             yield channel
@@ -124,12 +150,15 @@ class Pods:
             answers = await self._ask_pods(question, ask)
             if not answers:
                 return [self._service]
-            if not any(each.is_denied for each in answers):
+            if not any(answer.is_denied for answer in answers):
                 return await self._choose(name, answers, ask)
         return [answers[0].channel if purpose is Purpose.CREATE else self._service]
 
     async def subscriptions(self) -> list[pb.SubscriptionStatus] | None:
-        """Return the subscriptions of all pods, sorted by name; None if the client uses only its address."""
+        """Return the durable subscriptions of all pods, sorted by name.
+
+        Returns None if the client calls only the Service's address, and not individual pods.
+        """
         request = pb.ListSubscriptionsRequest()
         answers = await self._ask_pods(lambda stub: stub.ListSubscriptions(request, timeout=ANSWER_SECONDS), _ask_all)
         found: list[pb.SubscriptionStatus] = []
@@ -141,10 +170,13 @@ class Pods:
                 holders.setdefault(status.name, []).append(pod)
         for name, pods in holders.items():
             self._report_copies(name, pods)
-        return sorted(found, key=lambda each: each.name) if answers else None
+        return sorted(found, key=lambda subscription: subscription.name) if answers else None
 
     def pod_after_scaling(self, channel: ClientChannel | None, error: ServiceError) -> ClientChannel | None:
-        """Return pod 0 if a call has failed because the Service, which led only there, now leads to other pods too."""
+        """Return a channel to pod 0 if `error` shows that the node has scaled up from one pod to several.
+
+        This applies only to a call that went through the Kubernetes Service. Otherwise, return None.
+        """
         is_service_only = self._service_only_until > -math.inf
         if channel is not self._service or _replicas_in(error) < 2 or is_service_only:
             return None
@@ -158,7 +190,7 @@ class Pods:
             await channel.close()
 
     async def _choose(self, name: str, answers: list[_Answer], ask: _Survey) -> list[ClientChannel]:
-        holders = {pod: each.channel for pod, each in enumerate(answers) if each.has_subscription}
+        holders = {pod: answer.channel for pod, answer in enumerate(answers) if answer.has_subscription}
         if not holders:
             for pod, answer in enumerate(answers):
                 if not (answer.is_reached and isinstance(answer.error, NotFoundError)):
@@ -168,8 +200,8 @@ class Pods:
             return list(holders.values())
         self._report_copies(name, list(holders))
         copies = await ask(list(holders.values()), _get(name))
-        copies.sort(key=lambda each: each.error is not None or each.is_consumed)
-        return [each.channel for each in copies]
+        copies.sort(key=lambda copy: copy.error is not None or copy.is_consumed)
+        return [copy.channel for copy in copies]
 
     def _report_copies(self, name: str, pods: list[int]) -> None:
         if len(pods) < 2 or name in self._reported:
@@ -183,7 +215,10 @@ class Pods:
         )
 
     async def _ask_pods(self, question: Question, ask: _Survey) -> list[_Answer]:
-        """Return the answer of each pod, or none if the client uses only its address."""
+        """Make the same gRPC call to each pod, and return their answers.
+
+        The list is empty if the client calls only the Service's address, and not individual pods.
+        """
         if time.monotonic() < self._service_only_until:
             return []
         channels = [self._channel(address) for address in self._addresses()]
@@ -204,7 +239,7 @@ class Pods:
         return []
 
     def _can_reach_pods(self, answers: list[_Answer]) -> bool:
-        self._has_reached_pod = self._has_reached_pod or any(each.is_reached for each in answers)
+        self._has_reached_pod = self._has_reached_pod or any(answer.is_reached for answer in answers)
         return self._has_reached_pod
 
     def _channel(self, address: str) -> ClientChannel:
@@ -220,8 +255,12 @@ def _replicas_in(error: ServiceError) -> int:
 
 
 def _without_removed(answers: list[_Answer]) -> list[_Answer]:
-    """Leave out the last pods if they do not answer, and the others say that they were removed."""
-    replicas = max((each.replicas for each in answers), default=0) or len(answers)
+    """Return the pods' answers to a query, without those of the pods that a scale-down has deleted.
+
+    `answers` is in pod order. A pod at the end counts as deleted if it is unreachable and lies beyond the replica
+    count. The reachable pods report that count.
+    """
+    replicas = max((answer.replicas for answer in answers), default=0) or len(answers)
     while len(answers) > replicas and not answers[-1].is_reached:
         answers = answers[:-1]
     return answers
@@ -232,23 +271,31 @@ def _get(name: str) -> Question:
 
 
 def _acknowledge_nothing(name: str) -> Question:
-    """Without an incarnation, the call is always refused, with a reason that shows whether the subscription exists."""
+    """Return a function that tests whether a pod has the durable subscription `name`.
+
+    The function sends an Acknowledge request without the subscription's unique ID (its incarnation). The node always
+    refuses such a request, but its error shows whether the subscription exists.
+    """
     return lambda stub: stub.Acknowledge(pb.AcknowledgeRequest(name=name), timeout=ANSWER_SECONDS)
 
 
 async def _ask_all(channels: Sequence[ClientChannel], question: Question) -> list[_Answer]:
     with cancellable(cancel_requests()):  # `gather` passes on the cancellation of a call, instead of the caller's.
-        return list(await asyncio.gather(*(_ask(each, question) for each in channels))) if channels else []
+        return list(await asyncio.gather(*(_ask(channel, question) for channel in channels))) if channels else []
 
 
 async def _search(channels: Sequence[ClientChannel], question: Question) -> list[_Answer]:
-    """Like `_ask_all`, but soon after an answer that ends the search, the other pods count as unreachable."""
-    asking = [asyncio.create_task(_ask(each, question)) for each in channels]
+    """Ask all pods concurrently about a durable subscription, and return one answer per pod.
+
+    Once a pod has the subscription or denies access, the remaining pods get `PROMPT_SECONDS` to answer. After that,
+    they count as unreachable.
+    """
+    asking = [asyncio.create_task(_ask(channel, question)) for channel in channels]
     pending = set(asking)
     try:
         while pending:
             done, pending = await asyncio.wait(pending, return_when=asyncio.FIRST_COMPLETED)
-            if pending and any(each.result().ends_search for each in done):
+            if pending and any(finished.result().ends_search for finished in done):
                 _, pending = await asyncio.wait(pending, timeout=PROMPT_SECONDS)
                 break
     finally:
@@ -273,7 +320,7 @@ async def _ask(channel: ClientChannel, question: Question) -> _Answer:
 
 
 def _check(pod: int, answer: _Answer, subject: str) -> None:
-    """Raise the error of a pod that has not said what it holds."""
+    """Raise an error if a query for a pod's durable subscriptions has failed or the pod is unreachable."""
     if answer.error is None:
         return
     if answer.is_reached:

@@ -13,10 +13,13 @@ LIMITS = (
     *("persistent_client_expiration", "max_inflight_messages"),
 )
 DEFAULTS = {"max_queued_messages": 1000, "max_queued_bytes": 0, "max_inflight_messages": 20, "message_size_limit": 0}
-"""The limits that Mosquitto 2 applies without a line. 0 means none."""
+"""The limits that Mosquitto 2 applies unless they are configured. 0 means no limit."""
 PLUGINS = ("plugin", "auth_plugin", "global_plugin", "plugin_load")
 SECURITY = ("allow_anonymous", "password_file", "acl_file")
-"""These belong to a listener if `per_listener_settings` is true."""
+"""Names of Mosquitto's authentication and authorization settings.
+
+They apply to the whole broker, or to a single listener if `per_listener_settings` is true.
+"""
 OF_LISTENER = (
     *("protocol", "certfile", "keyfile", "cafile", "require_certificate", "use_identity_as_username"),
     *("use_subject_as_username", "mount_point", "psk_hint", "max_connections", "bind_interface"),
@@ -47,7 +50,7 @@ _REASONS = {
     ("check_retain_source",): "a retained message outlasts the permissions of its publisher",
     ("plugin", "auth_", "global_plugin"): "the logins and permissions of plugins are not imported",
 }
-"""Why settings are dropped, by the start of their names."""
+"""Explanations of why Mosquitto settings are not converted. Each key is a tuple of prefixes of setting names."""
 
 
 @dataclass(eq=False)
@@ -61,7 +64,7 @@ class Listener:
     origins: list[str] = field(default_factory=list)
 
     def flag(self, name: str) -> bool:
-        """Return a setting that is false by default."""
+        """Return the value of one of the listener's Boolean settings, or False if it is not set."""
         return name in self.settings and self.settings[name].flag()
 
     def value(self, name: str) -> str:
@@ -75,39 +78,39 @@ class Listener:
 
     @property
     def allows_anonymous(self) -> bool:
-        """Whether it serves clients without a user name."""
+        """Whether this Mosquitto listener accepts clients that have no user name."""
         name = "listener_allow_anonymous" if "listener_allow_anonymous" in self.settings else "allow_anonymous"
         return self.flag(name) and not self.identifies_by_certificate
 
 
 @dataclass
 class Configuration:
-    """The settings of a broker. Of a repeated one, the last counts."""
+    """The settings of a broker. If a setting is repeated, the last one applies."""
 
     listeners: list[Listener]
     settings: Settings
-    """Those that belong to no listener."""
+    """The broker-wide settings, which belong to no listener."""
 
 
 def read_configuration(paths: list[Path], files: Files, notes: Notes) -> Configuration:
     """Read files in order, and note the settings that have no equivalent. Raises `InputError`."""
     settings = list(_with_includes(paths, files))
-    per_listener = any(each.name == "per_listener_settings" and each.flag() for each in settings)
+    per_listener = any(line.name == "per_listener_settings" and line.flag() for line in settings)
     default = Listener(Setting(paths[0], 1, "listener", ""))
     found = Configuration([default], {})
-    for each in settings:
+    for setting in settings:
         current = found.listeners[-1]
-        if each.name == "listener":
-            address = "".join(each.value.partition("#")[0].split()[1:2])
-            found.listeners.append(Listener(each, _port(each), address))
-        elif each.name == "websockets_origin":
-            current.origins.append(each.word)
-        elif each.name in OF_LISTENER or (per_listener and each.name in SECURITY):
-            current.settings[each.name] = each
+        if setting.name == "listener":
+            address = "".join(setting.value.partition("#")[0].split()[1:2])
+            found.listeners.append(Listener(setting, _port(setting), address))
+        elif setting.name == "websockets_origin":
+            current.origins.append(setting.word)
+        elif setting.name in OF_LISTENER or (per_listener and setting.name in SECURITY):
+            current.settings[setting.name] = setting
         else:
-            found.settings[each.name] = each
-            if each.name not in (*SECURITY, *LIMITS, "per_listener_settings", "port", "bind_address"):
-                notes.append(each.note(f"dropped: {_reason(each.name)}"))
+            found.settings[setting.name] = setting
+            if setting.name not in (*SECURITY, *LIMITS, "per_listener_settings", "port", "bind_address"):
+                notes.append(setting.note(f"dropped: {_reason(setting.name)}"))
     for name, value in DEFAULTS.items():
         found.settings.setdefault(name, Setting(paths[0], 0, name, str(value)))
     for listener in found.listeners:
@@ -117,7 +120,7 @@ def read_configuration(paths: list[Path], files: Files, notes: Notes) -> Configu
 
 
 def _complete_default(found: Configuration, notes: Notes) -> None:
-    """Set up or remove the listener that precedes the first `listener` line."""
+    """Set up or remove Mosquitto's implicit default listener, whose settings precede the first `listener` line."""
     default = found.listeners[0]
     port = found.settings.get("port")
     address = found.settings.get("bind_address")
@@ -127,8 +130,8 @@ def _complete_default(found: Configuration, notes: Notes) -> None:
         default.address = address.word if address else ""
     elif len(found.listeners) > 1:
         del found.listeners[0]
-        own = (each for name, each in default.settings.items() if name not in found.settings)
-        notes += (each.note("dropped: it precedes the first listener") for each in own)
+        own = (setting for name, setting in default.settings.items() if name not in found.settings)
+        notes += (setting.note("dropped: it precedes the first listener") for setting in own)
     else:
         default.address = "localhost"
         if "password_file" not in default.settings:
@@ -143,8 +146,8 @@ def _with_includes(paths: Iterable[Path], files: Files) -> Iterator[Setting]:
                 yield setting
                 continue
             included = files.require(setting, Path.is_dir).glob("*.conf")
-            for each in sorted(filter(Path.is_file, included), key=lambda each: (each.name.lower(), each.name)):
-                yield from _unless_read(each, files)
+            for file in sorted(filter(Path.is_file, included), key=lambda file: (file.name.lower(), file.name)):
+                yield from _unless_read(file, files)
 
 
 def _unless_read(path: Path, files: Files) -> Iterable[Setting]:

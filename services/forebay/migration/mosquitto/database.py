@@ -21,18 +21,18 @@ _RETAINED = Struct(">8s")
 _SUBSCRIPTION = Struct(">IHHBB2x")
 _CLIENT = Struct(">8sI2xH2xH")
 _CLIENT_PADDING = (0, 4)
-"""It depends on the processor."""
+"""The possible sizes in bytes of the padding in a client record, which depends on the processor."""
 _MAX_TIME = 1 << 40
 _AWAITS_ANSWER = (3, 5)
 """The states of a message that was sent with QoS 1 or 2, and has not been acknowledged."""
 _AWAITS_COMPLETION = (6, 9)
-"""The states of a message with QoS 2 whose receipt the subscriber has confirmed."""
+"""Mosquitto's state codes for a QoS 2 message that the subscriber has answered with PUBREC."""
 _LAST_STATE = 11
 _RESTORE = "Copy it again, in binary mode and after Mosquitto has stopped, or use a backup."
 
 
 class DatabaseError(Exception):
-    """The file cannot be used. The text continues a sentence that starts with its name."""
+    """A mosquitto.db file cannot be used. The message continues a sentence that starts with the file's name."""
 
     def __init__(self, problem: str, remedy: str = _RESTORE) -> None:
         super().__init__(problem)
@@ -40,31 +40,31 @@ class DatabaseError(Exception):
 
 
 class Message(NamedTuple):
-    """A message, which the file holds once for all its uses."""
+    """A message in mosquitto.db. The file stores it once, however many sessions or retained topics refer to it."""
 
     id: int
-    """Later messages have higher ones."""
+    """The message's ID in the file. Later messages have higher IDs."""
     topic: str
     payload: memoryview
     qos: int
     retain: bool
     expires: int
-    """In Unix seconds; 0 for never."""
+    """The time at which the message expires, in Unix seconds, or 0 for never."""
     client_id: str
     username: str
     properties: bytes
-    """As in a PUBLISH packet, without their length."""
+    """The MQTT properties, encoded as in a PUBLISH packet but without their length."""
 
 
 class Queued(NamedTuple):
-    """A message that a session is to receive."""
+    """A message that is queued for delivery to one MQTT session, with the QoS and other options of that delivery."""
 
     message: Message
     qos: int
     retain: bool
     identifiers: tuple[int, ...]
     packet_id: int
-    """0 unless it has been sent."""
+    """The packet identifier under which the message was sent, or 0 if it has not been sent."""
 
 
 class Subscription(NamedTuple):
@@ -84,34 +84,43 @@ class Session:
     client_id: str
     username: str = ""
     expiry: int = 0
-    """Seconds for which it outlasts a connection."""
+    """Seconds for which the session outlasts its connection."""
     ends: int = 0
-    """In Unix seconds; 0 if that was not decided yet."""
+    """The time at which the session expires, in Unix seconds, or 0 if Mosquitto has not set one."""
     subscriptions: dict[str, Subscription] = field(default_factory=dict)
     queued: dict[int, Queued] = field(default_factory=dict)
-    """By the ID of the message."""
+    """The messages that the session is to receive, by message ID."""
     uncompleted: list[int] = field(default_factory=list)
-    """The packet identifiers of received messages with QoS 2 that lack only PUBREL and PUBCOMP."""
+    """The packet identifiers of QoS 2 messages that the client has received but not completed.
+
+    Only PUBREL and PUBCOMP remain to be exchanged.
+    """
     unreleased: dict[int, Message] = field(default_factory=dict)
-    """Its own messages with QoS 2 by packet identifier. Mosquitto passes them on only after PUBREL."""
+    """The QoS 2 messages that the client has published but not yet released with PUBREL, by packet identifier.
+
+    Mosquitto has not forwarded them to subscribers yet.
+    """
 
 
 @dataclass
 class Database:
-    """The content of a file."""
+    """The parsed content of a mosquitto.db file."""
 
     is_final: bool = False
-    """Whether Mosquitto wrote it while it stopped, and not as a periodic snapshot."""
+    """Whether Mosquitto wrote the file at shutdown, rather than as a periodic snapshot."""
     retained: list[Message] = field(default_factory=list)
     sessions: list[Session] = field(default_factory=list)
     doubtful: int = 0
-    """Sessions that are listed twice, with and without a user name, because the file does not tell which is right."""
+    """Number of sessions for which the file does not show reliably whether the client had a user name.
+
+    Each of them appears twice in `sessions`: once with the user name, and once without it.
+    """
     unused: int = 0
-    """Messages that no record refers to."""
+    """Number of messages in the file that belong to no session and no retained topic."""
 
 
 def parse_database(data: bytes) -> Database:
-    """Return the content of a file. Raises `DatabaseError`."""
+    """Parse the bytes of a mosquitto.db file. Raises `DatabaseError`."""
     _check_header(data)
     parser = _Parser()
     view = memoryview(data)
@@ -148,11 +157,11 @@ def _check_header(data: bytes) -> None:
 
 
 class _RecordError(Exception):
-    """Continues a sentence about a record."""
+    """A record is invalid. The message continues a sentence that starts with "the record"."""
 
 
 class _Parser:
-    """Takes the records in the order of the file, in which messages precede their uses."""
+    """Parses the records of mosquitto.db in file order, in which messages precede the records that refer to them."""
 
     def __init__(self) -> None:
         self._database = Database()
@@ -179,9 +188,9 @@ class _Parser:
 
     def finish(self) -> Database:
         self._database.unused = len(self._messages) - len(self._used)
-        self._database.sessions = [*self._sessions.values(), *(replace(each, username="") for each in self._doubtful)]
+        self._database.sessions = [*self._sessions.values(), *(replace(one, username="") for one in self._doubtful)]
         self._database.doubtful = len(self._doubtful)
-        self._database.retained.sort(key=lambda each: each.id)
+        self._database.retained.sort(key=lambda message: message.id)
         return self._database
 
     def _settings(self, record: memoryview) -> None:
@@ -228,10 +237,14 @@ class _Parser:
         session.ends = self._time(ends)
 
     def _set_username(self, session: Session, stored: bytes) -> None:
-        """Undo a fault of 2.0.11 and its like, which give an anonymous client the name of the client before it.
+        """Set a session's user name from the bytes in mosquitto.db, working around a bug in Mosquitto.
 
-        They swap the bytes of its length each time. The first such client thus gets the name and the memory after it,
-        and the second gets just the name, like another client of that user.
+        Version 2.0.11 and similar versions save an anonymous client with the user name of the previous client. They
+        also swap the two bytes of the name's length for each such client.
+
+        The first anonymous client thus has a length that is too large, and its name is followed by unrelated memory.
+        This is detected, and the client stays anonymous. For the second one, the length is swapped back, so it looks
+        like a real client of that user. Its session is recorded as ambiguous.
         """
         name, terminator, _ = stored.partition(b"\0")
         if terminator and not len(stored) % 256:
@@ -271,7 +284,11 @@ class _Parser:
             session.queued[message.id] = _merge(earlier, queued) if earlier else queued
 
     def _session(self, client_id: memoryview) -> Session:
-        """A bridge can have subscriptions without a record of its own. Its session then has no time left."""
+        """Return the session with this client ID, and create it if the file has not mentioned it before.
+
+        A Mosquitto bridge can have subscription records without a client record. Its session is then created here, and
+        counts as already expired.
+        """
         name = str(client_id, "utf-8")
         if name not in self._sessions:
             self._sessions[name] = Session(name)
@@ -290,13 +307,20 @@ class _Parser:
 
 
 def _merge(first: Queued, second: Queued) -> Queued:
-    """Combine the copies for overlapping subscriptions, as a Store does."""
+    """Combine two copies of one message that are queued for the same session into a single delivery.
+
+    Mosquitto queues such copies when several of a session's subscriptions match. A Store delivers the message only once
+    in that case.
+    """
     identifiers = tuple(dict.fromkeys(first.identifiers + second.identifiers))
-    return max(first, second, key=lambda each: (bool(each.packet_id), each.qos))._replace(identifiers=identifiers)
+    return max(first, second, key=lambda item: (bool(item.packet_id), item.qos))._replace(identifiers=identifiers)
 
 
 def _split(record: memoryview, start: int, *sizes: int) -> list[memoryview]:
-    """Return consecutive fields, and then the rest."""
+    """Cut fields of the given sizes out of a record, beginning at offset `start`.
+
+    Return those fields, followed by the rest of the record.
+    """
     if start + sum(sizes) > len(record):
         raise _RecordError("has lengths that do not add up")
     fields = []

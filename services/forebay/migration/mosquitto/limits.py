@@ -16,15 +16,22 @@ from forebay.util.qualified_names import DEFAULT_HOST
 
 HOURS = {"h": 1, "d": 24, "w": 7 * 24, "m": 30 * 24, "y": 365 * 24}
 HEADER_BYTES = 1024
-"""Room for the topic and the sender, which the Store's size limit includes."""
+"""Bytes to add to Mosquitto's message size limit when converting it to a Store's limit.
+
+The Store counts the topic and the sender as part of a message's size, so it needs this extra room.
+"""
 STORED_BYTES = 4096
-"""Room for all but the payload of a queued message. A loaded one also names other recipients."""
+"""Bytes to allow for the metadata of each queued message, when converting Mosquitto's limit on queued bytes.
+
+Mosquitto counts only payloads, but a Store counts the whole stored message. For a migrated message, that includes the
+list of its recipients.
+"""
 MAX_SESSION_MESSAGES = 10_000_000
 MAX_SESSION_BYTES = 1 << 40
 
 
 def session_limits(settings: Settings, notes: Notes) -> dict[str, Any]:
-    """Return fields of `spec.mqtt`. Raises `InputError`."""
+    """Convert Mosquitto's session limits to fields of a Store's `spec.mqtt`. Raises `InputError`."""
     limits: dict[str, Any] = {"maxSessionExpiry": "365d"}  # By default, Mosquitto keeps sessions forever.
     limits["backlogOverflow"] = BacklogOverflow.TRIM_OFFLINE.value  # It never holds up a publisher for a session.
     if expiry := settings.get("persistent_client_expiration"):
@@ -36,10 +43,13 @@ def session_limits(settings: Settings, notes: Notes) -> dict[str, Any]:
 
 
 def _backlog_limits(settings: Settings, notes: Notes) -> dict[str, int]:
-    """Make room for a full session of Mosquitto, which holds more than its settings say.
+    """Return per-session limits for the Store that hold a full Mosquitto session, up to the Store's maximums.
 
-    It has its messages in flight, and while its client is connected it may queue as many again beyond the limit. The
-    limit in bytes counts only payloads, and admits one message that exceeds it.
+    The backlog limits are raised above Mosquitto's settings where possible, because a session can exceed those:
+
+    - Messages in flight do not count toward `max_queued_messages`.
+    - While the client is connected, the queue may also exceed its limit by `max_inflight_messages`.
+    - `max_queued_bytes` counts only payloads, and the last message admitted may exceed it.
     """
     window, messages, size = (
         settings[f"max_{name}"] for name in ("inflight_messages", "queued_messages", "queued_bytes")
@@ -58,13 +68,13 @@ def _backlog_limits(settings: Settings, notes: Notes) -> dict[str, int]:
 
 
 def _size_limit(settings: Settings) -> Setting:
-    """Return the setting that limits the size of a message most."""
+    """Return the stricter of Mosquitto's settings `message_size_limit` and `max_packet_size`."""
     sizes = (settings[name] for name in ("message_size_limit", "max_packet_size") if name in settings)
-    return min(sizes, key=lambda each: (each.number() <= 0, each.number()))
+    return min(sizes, key=lambda size: (size.number() <= 0, size.number()))
 
 
 def stricter_limits(place: str, settings: Settings) -> Notes:
-    """Name the limits of a Store that Mosquitto does not have."""
+    """Return notes that tell the user where a Store has stricter limits than Mosquitto."""
     defaults = MqttSettings()
     limits = {
         "topics and filters": f"at most {MAX_BYTES} bytes in {MAX_LEVELS} levels",
@@ -83,22 +93,25 @@ def stricter_limits(place: str, settings: Settings) -> Notes:
 
 
 def store_limits(settings: Settings, listeners: Collection[Listener], notes: Notes) -> dict[str, Any]:
-    """Return fields of a Store's `spec`. Raises `InputError`."""
+    """Convert Mosquitto's limits on message size and connections to fields of a Store's `spec`. Raises `InputError`."""
     size = _size_limit(settings)
     max_size = _within(size, size.number(), (1, (64 << 20) - HEADER_BYTES), "bytes", notes) + HEADER_BYTES
     limits: dict[str, Any] = {"messages": {"maxSize": max_size}}
     stated = (listener.settings.get("max_connections") for listener in listeners)
-    counts = [each for each in stated if each and each.number() > 0]
+    counts = [limit for limit in stated if limit and limit.number() > 0]
     if len(counts) == len(listeners):
         total = _within(counts[0], sum(map(Setting.number, counts)), (1, 10_000_000), "connections", notes)
         limits["virtualHosts"] = [{"name": DEFAULT_HOST, "limits": {"maxConnections": total}}]
     else:
-        notes += (each.note("dropped: all listeners share one limit, and another one has none") for each in counts)
+        notes += (limit.note("dropped: all listeners share one limit, and another one has none") for limit in counts)
     return limits
 
 
 def _within(setting: Setting, value: int, bounds: tuple[int, int], unit: str, notes: Notes) -> int:
-    """Return the nearest value that a Store accepts. Zero or less means no limit."""
+    """Clamp a Mosquitto limit to the bounds that a Store accepts, and add a note if that changes it.
+
+    Zero or less means no limit, and becomes the upper bound.
+    """
     low, high = bounds
     nearest = min(max(value, low), high) if value > 0 else high
     if nearest != value:

@@ -1,4 +1,7 @@
-"""Rewrites a negative lookahead at the start of a pattern, which is common in RabbitMQ and which RE2 lacks."""
+"""Rewrites regular expressions that start with a negative lookahead, such as `^(?!amq)`.
+
+Such patterns are common in RabbitMQ, but a Store uses RE2, which does not support lookaheads.
+"""
 
 import re
 from collections.abc import Iterator
@@ -10,7 +13,11 @@ MAX_LENGTH = 1024
 
 
 def split_lookahead(pattern: str) -> tuple[str, list[str]]:
-    """Return a pattern without its leading lookaheads, and the alternatives with which a name must not start."""
+    """Split the leading negative lookaheads off a regular expression.
+
+    Returns the rest of the expression, and the alternatives that the lookaheads exclude. For example, `^(?!a|b).*`
+    gives `^.*` and `["a", "b"]`.
+    """
     rest = pattern
     excluded = []
     while rest.startswith(_START) and len(rest) <= MAX_LENGTH:
@@ -23,24 +30,34 @@ def split_lookahead(pattern: str) -> tuple[str, list[str]]:
 
 
 def without_lookahead(pattern: str) -> str:
-    """Return an equivalent in RE2 syntax if a pattern only excludes some prefixes, and otherwise the pattern."""
+    """Rewrite a regular expression such as `^(?!amq).*` so that it needs no lookahead, which RE2 does not support.
+
+    This works only if the expression does nothing but exclude some literal prefixes. Any other expression is returned
+    unchanged.
+    """
     rest, excluded = split_lookahead(pattern)
-    prefixes = [re.sub(r"[][\\]", "", match[1]) for each in excluded if (match := _LITERAL.fullmatch(each))]
+    prefixes = [re.sub(r"[][\\]", "", match[1]) for text in excluded if (match := _LITERAL.fullmatch(text))]
     if not excluded or len(prefixes) < len(excluded) or rest not in ("^", "^.*", "^.*$"):
         return pattern
-    return f"^(?:{'|'.join(_departures(prefixes))})"
+    return f"^(?:{'|'.join(_non_prefix_patterns(prefixes))})"
 
 
-def _departures(prefixes: list[str]) -> Iterator[str]:
-    """Yield a pattern for each point at which a name can end or leave all the prefixes."""
-    for start in sorted({each[:length] for each in prefixes for length in range(len(each))}):
+def _non_prefix_patterns(prefixes: list[str]) -> Iterator[str]:
+    """Yield regular expressions that together match the names that start with none of `prefixes`.
+
+    There is one for each point at which a name can end, or differ from all the prefixes.
+    """
+    for start in sorted({prefix[:length] for prefix in prefixes for length in range(len(prefix))}):
         if not start.startswith(tuple(prefixes)):
-            following = sorted({each[len(start)] for each in prefixes if each.startswith(start)})
+            following = sorted({prefix[len(start)] for prefix in prefixes if prefix.startswith(start)})
             yield f"{re.escape(start)}(?:$|[^{re.escape(''.join(following))}])"
 
 
 def _alternatives(text: str) -> tuple[list[str], str | None]:
-    """Split the content of a group at its own `|`. Also returns what follows the group, if it is closed."""
+    """Split the content of a regular expression group at its top-level `|` characters.
+
+    Return the alternatives, and the text after the closing parenthesis, or None if there is no such parenthesis.
+    """
     found = [""]
     depth = 0
     for token in _TOKEN.finditer(text):

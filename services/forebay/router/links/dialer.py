@@ -28,9 +28,16 @@ from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.tasks import Supervisor
 
 HELLO_SECONDS = 5.0
-"""Timeout for the other router's hello, over UDP or in a probe."""
+"""Seconds to wait for another router's handshake (hello) message.
+
+This applies to UDP links, and to the test connections that check which router is at an address.
+"""
 POLL_SECONDS = 0.2
-"""Interval of the checks for lost incoming links and for redundant links."""
+"""Seconds between two kinds of periodic checks on outgoing links.
+
+One checks whether the other router's own connection to this router was lost. The other looks for links that lead to the
+same router.
+"""
 
 LINK = f"/{pb.DESCRIPTOR.services_by_name['RouterService'].full_name}/Link"
 
@@ -46,10 +53,13 @@ class LinkDialer:
     def __init__(
         self, neighbors: NeighborTable, settings: LinkSettings, clock: Clock, udp: UdpEndpoint | None = None
     ) -> None:
-        """`udp` is the socket for UDP links. Raises `AddressError` or `CertificateError`."""
+        """Prepare the link. `udp` is the socket for UDP links. Raises `AddressError` or `CertificateError`."""
         self.settings = settings
         self.problem = ""
-        """The last connection error; empty if the link is up, untried or unnecessary."""
+        """The error of the last connection attempt.
+
+        It is empty if the link is up, if no attempt has been made yet, or if no connection is needed.
+        """
         self.is_self = False
         """Whether the address leads to this router itself, as a peer address may."""
         self.neighbor: Neighbor | None = None
@@ -69,11 +79,11 @@ class LinkDialer:
         )
         self._channels = [self._channel(address) for address in settings.addresses]
         self._stream: LinkStream | None = None
-        """The gRPC stream that this dialer opened, while it is in use."""
+        """The open gRPC stream to the other router, if this side opened it; otherwise None."""
         self._udp = udp
         self._backoff = Backoff(neighbors.settings.backoff, clock, Random())  # noqa: S311 spreads routers
         self.probe_backoff = Backoff(neighbors.settings.backoff, clock, Random())  # noqa: S311 spreads routers
-        """Schedules the calls of `is_misdirected`."""
+        """Spaces out the checks of whether this link's address now resolves to a different router."""
 
     def _channel(self, address: str) -> ClientChannel:
         return ClientChannel(f"dns:///{parse_address(address)}", self._certificates, self._options)
@@ -85,7 +95,7 @@ class LinkDialer:
 
     @property
     def owns_stream(self) -> bool:
-        """Whether this dialer opened the stream in use."""
+        """Whether this dialer opened the gRPC stream in use. It is always False for a UDP link."""
         return self._stream is not None
 
     @property
@@ -94,7 +104,7 @@ class LinkDialer:
         return not self.up and bool(self.problem)
 
     def leads_to(self, other: Neighbor) -> bool:
-        """Return whether `other` is the router that was last linked."""
+        """Return whether this outgoing link was last connected to the router `other`."""
         neighbor = self.neighbor
         return neighbor is not None and (neighbor.domain, neighbor.router) == (other.domain, other.router)
 
@@ -128,13 +138,20 @@ class LinkDialer:
             channel.renew()
 
     async def _until_wanted(self) -> None:
-        """Wait while no connection is needed, because the other router has connected or is this router."""
+        """Wait until this dialer needs to connect.
+
+        It does not need to while a link to the other router is already up, or if it dials a peer address that leads
+        back to this router.
+        """
         while self.is_self or self._reached():
             self.problem = ""
             await self._clock.sleep(POLL_SECONDS)
 
     def _reached(self) -> bool:
-        """Return whether the other router is linked. It has a new `Neighbor` after a restart or a timeout."""
+        """Return whether the link to the router that was last reached is up.
+
+        That router is looked up again, because it has a new `Neighbor` object after a restart or a timeout.
+        """
         other = self.neighbor
         if other is None:
             return False
@@ -161,7 +178,10 @@ class LinkDialer:
             self.problem = "the link was closed"
 
     async def _exchange_hello(self, call: Call, channel: ClientChannel, number: int = 0) -> pb.LinkHello:
-        """Send a hello and return the reply. With link number 0, this only identifies the other router."""
+        """Exchange handshake messages with the other router, and return its message.
+
+        If `number` is 0, no link is opened, and the call only finds out which router answers.
+        """
         await call.write(pb.LinkRequest(hello=self._neighbors.hello(number, self.settings.cost)))
         hello = (await read(call)).hello
         try:
@@ -175,7 +195,8 @@ class LinkDialer:
     async def is_misdirected(self) -> bool:
         """Return whether to reconnect, because the peer's address now resolves to a different router.
 
-        A dialer that owns a stream reconnects only if that router is not linked yet.
+        If this dialer's own connection is in use, it is given up only if there is no link to that different router yet.
+        If the test connection fails, the result is True unless that own connection is in use or `is_self` is set.
         """
         hello = await self._probe()
         if hello is None:
@@ -186,7 +207,11 @@ class LinkDialer:
         return linked is None if self.owns_stream else linked is not self.neighbor
 
     async def _probe(self) -> pb.LinkHello | None:
-        """Return the hello of the router now at the peer's address, or None if there is none or it is this router."""
+        """Open a test connection to find out which router is now at the peer's address.
+
+        Return that router's handshake (hello) message, or None if no router answers, the handshake is rejected, or the
+        address leads back to this router.
+        """
         channel = self._channel(self.settings.addresses[0])
         try:
             with translate_cancellation(), open_call(channel) as call:
@@ -227,7 +252,10 @@ class LinkDialer:
         return int(self._clock.wall() * 1_000_000)
 
     def _known(self, hello: pb.LinkHello) -> Neighbor | None:
-        """Return the neighbor that sent a hello, if it is already linked."""
+        """Return the `Neighbor` for the router that sent the handshake message `hello`.
+
+        Return None if the link to that router is not up, or if the router has restarted since it was linked.
+        """
         known = self._neighbors.find(hello.domain, hello.router)
         return known if known and known.state is LinkState.UP and known.incarnation == hello.incarnation else None
 
@@ -241,7 +269,7 @@ class LinkDialer:
             )
 
     def _linked(self, hello: pb.LinkHello, number: int) -> Neighbor:
-        """Establish the link after a valid hello, and return its neighbor."""
+        """Register the connection `number` after a valid handshake, and return the other router's `Neighbor`."""
         settings = self.settings
         hello.link, hello.cost = number, settings.cost
         neighbor = self.neighbor = self._neighbors.open(hello, None, settings.retry)
@@ -260,7 +288,7 @@ class LinkDialer:
 
 
 async def run_udp(session: UdpSession, neighbors: NeighborTable, neighbor: Neighbor, clock: Clock) -> None:
-    """Carry a link over a UDP session until it ends."""
+    """Exchange link traffic with another router over a UDP session, until the session ends."""
     session.on_heard = neighbor.heard
     await LinkStream(neighbors, neighbor, clock, reliable=session.reliable).pump(aiter(session), session.write)
 
@@ -301,9 +329,10 @@ class DialerSet:
     async def configure(
         self, wanted: Sequence[LinkSettings], udp: UdpEndpoint | None, *, rebound: bool = False
     ) -> None:
-        """Start and stop dialers to match `wanted`. With `rebound`, restart UDP links on the new socket.
+        """Start and stop outgoing links to match the settings in `wanted`.
 
-        Raises `AddressError` or `CertificateError`.
+        `rebound` means that the UDP socket was opened, replaced or closed, so the UDP links are restarted. Raises
+        `AddressError` or `CertificateError`.
         """
         self._suspended = [link for link in wanted if link.suspended]
         active = {link.name: link for link in wanted if not link.suspended}
@@ -321,23 +350,29 @@ class DialerSet:
         dialer.task = self._tasks.spawn(f"link {settings.name}", dialer.run, self._neighbors.settings.backoff)
 
     async def _stop(self, dialer: LinkDialer, wanted: Iterable[LinkSettings]) -> None:
-        """Stop a dialer. Its neighbor's queue survives if another or a recreated link leads to the same router."""
+        """Close an outgoing link, and forget the router at its other end if that router is no longer needed.
+
+        The router, with the messages queued for it, is kept if another link leads to it. It is also kept if `wanted`,
+        the new configuration, has a link with the same name or address.
+        """
         await dialer.close()
         other, ended = dialer.neighbor, dialer.settings
-        is_recreated = any(each.name == ended.name or {*each.addresses} & {*ended.addresses} for each in wanted)
-        if other and not is_recreated and not any(each.leads_to(other) for each in self):
+        is_recreated = any(link.name == ended.name or {*link.addresses} & {*ended.addresses} for link in wanted)
+        if other and not is_recreated and not any(rest.leads_to(other) for rest in self):
             self._neighbors.dismiss(other)
 
     async def probe_loop(self) -> None:
-        """Probe redundant peer links until cancelled, and redial those whose address now resolves elsewhere.
+        """Periodically check for links that are connected to the wrong router, and reconnect them.
 
-        A DNS name can briefly point to an IP address that another router has taken over, and a connection stays there.
+        A peer's DNS name can briefly resolve to an IP address that now belongs to a different router, and a connection
+        made at that moment stays with the wrong router. A link is checked if it leads to this router itself, or to the
+        same peer as another link. This runs until it is cancelled.
         """
         while True:
             await self._clock.sleep(POLL_SECONDS)
             # Probe one at a time, because redialing one resolves the redundancy of the other. Dialers without a
             # stream go first, because redialing them interrupts nothing.
-            for dialer in sorted(self, key=lambda each: each.owns_stream):
+            for dialer in sorted(self, key=lambda dialer: dialer.owns_stream):
                 if not self._is_redundant(dialer):
                     dialer.probe_backoff.reset()
                 elif not dialer.probe_backoff.remaining():
@@ -350,8 +385,8 @@ class DialerSet:
         if dialer.is_self:
             return True
         other = dialer.neighbor if dialer.settings.peer and dialer.up else None
-        rivals = [each for each in self if each.settings.peer and each is not dialer]
-        return other is not None and any(each.leads_to(other) for each in rivals)
+        rivals = [rival for rival in self if rival.settings.peer and rival is not dialer]
+        return other is not None and any(rival.leads_to(other) for rival in rivals)
 
     async def close(self) -> None:
         """Close all links."""
@@ -387,7 +422,10 @@ async def read(call: Call) -> pb.LinkRequest:
 
 @contextmanager
 def translate_cancellation() -> Iterator[None]:
-    """Turn the local cancellation of a stream into an error, so that it does not cancel the calling task."""
+    """Convert the cancellation of a link's gRPC stream by this router into an ordinary exception.
+
+    Otherwise the `CancelledError` would end the task that is using the stream.
+    """
     try:
         with raise_if_interrupted(lambda: AlreadyExistsError("another link to the same router is in use")):
             yield

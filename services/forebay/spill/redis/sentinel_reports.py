@@ -9,7 +9,10 @@ from forebay.spill.errors import SpillUnavailableError
 from forebay.spill.redis.address import Endpoint
 
 UNREACHABLE_MILLISECONDS = 5000
-"""A Sentinel promotes no replica that has not answered for so long."""
+"""Milliseconds without a ping reply after which a disconnected Redis replica counts as unreachable.
+
+A Sentinel does not promote such a replica to master.
+"""
 REPLACING = "the Sentinels are replacing the master {}"
 
 Fields = Mapping[str, str]
@@ -20,34 +23,50 @@ class FailoverError(SpillUnavailableError):
 
 
 class Stage(IntEnum):
-    """The stages of one configuration epoch, in the order in which a Sentinel passes them."""
+    """The stages of a Redis failover, as one Sentinel reports them.
+
+    They are numbered in the order in which they occur within one Sentinel configuration epoch.
+    """
 
     PROMOTED = 0
-    """The Sentinel that leads a failover already has the new epoch, but still lists the old master."""
+    """A replica has been promoted, but the Sentinel that leads the failover still lists the old master.
+
+    That Sentinel already reports the new configuration epoch.
+    """
     SETTLED = 1
     FAILING_OVER = 2
-    """Only the Sentinel that leads the next failover knows of it."""
+    """A failover has begun, and no replica has been promoted yet.
+
+    Only the Sentinel that leads the failover reports this stage.
+    """
 
 
 class MasterReport(NamedTuple):
-    """One Sentinel's view."""
+    """What one Sentinel reports about the master and its replicas."""
 
     epoch: int
     stage: Stage
     endpoint: Endpoint
     is_down: bool = False
     replicas: int = 0
-    """Includes those that are down."""
+    """Number of replicas, including those that are down."""
     sentinels: int = 1
     excluded: frozenset[Endpoint] | None = None
     """The replicas that the Sentinel would not promote, or None if the user may not list them."""
     promotable: frozenset[Endpoint] = frozenset()
     reachable: frozenset[Endpoint] = frozenset()
-    """The promotable replicas, and those that only their priority excludes."""
+    """The addresses of the replicas that this Sentinel considers up.
+
+    This includes replicas that it would never promote because their priority is 0.
+    """
 
     @classmethod
     def parse(cls, master: Fields, replicas: Sequence[Fields] | None, address: Endpoint | None) -> "MasterReport":
-        """Read an entry of SENTINEL MASTERS, and the replies to REPLICAS and GET-MASTER-ADDR-BY-NAME, if any."""
+        """Build a report from a Sentinel's replies.
+
+        `master` is one item of SENTINEL MASTERS. `replicas` and `address` are the replies to SENTINEL REPLICAS and
+        SENTINEL GET-MASTER-ADDR-BY-NAME, or None if they are not available.
+        """
         stage = Stage.SETTLED
         if state := master.get("failover-state"):
             stage = Stage.PROMOTED if state.startswith(("reconf_", "update_config")) else Stage.FAILING_OVER
@@ -59,8 +78,8 @@ class MasterReport(NamedTuple):
             replicas=int(master.get("num-slaves", 0)) - _count_aliases(replicas or ()),
             sentinels=int(master.get("num-other-sentinels", 0)) + 1,
             excluded=None if replicas is None else frozenset(map(_endpoint, filter(_is_excluded, replicas))),
-            promotable=frozenset(_endpoint(each) for each in replicas or () if not _is_excluded(each)),
-            reachable=frozenset(_endpoint(each) for each in replicas or () if not _is_down(each)),
+            promotable=frozenset(_endpoint(replica) for replica in replicas or () if not _is_excluded(replica)),
+            reachable=frozenset(_endpoint(replica) for replica in replicas or () if not _is_down(replica)),
         )
         if stage is Stage.PROMOTED and address:
             # A dead replica prolongs this stage. A user who may not ask for the new master waits for its end.
@@ -88,30 +107,48 @@ def _is_excluded(replica: Fields) -> bool:
 
 
 def _count_aliases(replicas: Iterable[Fields]) -> int:
-    """Count the entries that repeat a promotable replica under another address."""
-    run_ids = [each["runid"] for each in replicas if each.get("runid") and not _is_excluded(each)]
+    """Count the duplicates in a Sentinel's list of replicas, ignoring replicas that it would not promote.
+
+    A duplicate is the same Redis process (run ID) listed under another address.
+    """
+    run_ids = [replica["runid"] for replica in replicas if replica.get("runid") and not _is_excluded(replica)]
     return len(run_ids) - len(set(run_ids))
 
 
 def latest(reports: Sequence[MasterReport]) -> MasterReport | None:
-    """Return the most advanced report. Among equals, prefer the master that most Sentinels can reach."""
-    votes = Counter(each.endpoint for each in reports if not each.is_down)
+    """Choose which of the Sentinels' reports about the Redis master to believe, or None if there are none.
+
+    The report with the highest configuration epoch wins. Among equal epochs, the master that most Sentinels can reach
+    wins. If a majority can reach one master, reports of a master that no Sentinel can reach are ignored.
+    """
+    votes = Counter(report.endpoint for report in reports if not report.is_down)
     if 2 * max(votes.values(), default=0) > len(reports):
         # A Sentinel that is left from an earlier deployment can have a higher epoch, and a master that is gone.
-        reports = [each for each in reports if votes[each.endpoint]]
-    return max(reports, key=lambda each: (each.epoch, votes[each.endpoint], each.stage, not each.is_down), default=None)
+        reports = [report for report in reports if votes[report.endpoint]]
+    return max(
+        reports,
+        key=lambda report: (report.epoch, votes[report.endpoint], report.stage, not report.is_down),
+        default=None,
+    )
 
 
 def without_outdated(reports: Iterable[MasterReport], known: MasterReport | None) -> list[MasterReport]:
-    """Leave out the Sentinels that have not heard yet of the failover that led to the `known` master."""
-    return [each for each in reports if not known or each.epoch >= known.epoch or each.endpoint == known.endpoint]
+    """Filter out the reports of Sentinels that have missed a failover.
+
+    Such a report names another master than `known`, the last accepted report, and has an older configuration epoch.
+    """
+    return [seen for seen in reports if not known or seen.epoch >= known.epoch or seen.endpoint == known.endpoint]
 
 
 def usable_master(reports: Sequence[MasterReport], problems: Mapping[Endpoint, str]) -> MasterReport:
-    """Return the report of the master to connect to. `problems` says what is wrong at each Sentinel, if anything.
+    """Choose the Redis master to connect to from the Sentinels' reports, and return the chosen report.
 
-    A working master stays usable until a replica is promoted, because a failover can stall for minutes. Raises
-    `FailoverError` from then on, and `SpillUnavailableError` if there is no master.
+    During a failover, a working master is still returned until a replica has been promoted, because a failover can
+    stall for minutes before that. Raises `FailoverError` after the promotion, or if the master is down during a
+    failover.
+
+    Raises `SpillUnavailableError` if no master is available. Its message includes `problems`, which has the error of
+    each Sentinel.
     """
     report = latest(reports)
     # Valkey also reports a working master as down at the start of a planned failover.

@@ -1,4 +1,7 @@
-"""Reads the users and virtual hosts of a Store from its configuration. A user with any error has no access."""
+"""Reads the users and virtual hosts of a Store from its configuration.
+
+An invalid user has no access. An error in a password file or in the second password affects only those credentials.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Iterable
@@ -24,7 +27,10 @@ from forebay.util.qualified_names import DEFAULT_HOST
 
 KIND = "StoreUser"
 LIVE_FIELDS = ("devices", "password_from", "password_hash_from", "second_password_from", "limits")
-"""A change of these does not by itself end the user's connections."""
+"""The fields of a StoreUser's spec whose change does not by itself close the user's connections.
+
+A connection is still closed if, for example, the password or device with which it logged in is removed.
+"""
 
 
 @dataclass
@@ -33,34 +39,44 @@ class Users:
 
     by_name: dict[str, User] = field(default_factory=dict)
     by_certificate: dict[str, User | None] = field(default_factory=dict)
-    """None for the certificate of an invalid user."""
+    """The users by certificate name. The value is None for the certificate of an invalid user."""
     by_authority: dict[bytes, User] = field(default_factory=dict)
-    """The users with a fleet, by CA certificate in DER."""
+    """The users whose devices log in with certificates, by the CA certificate (DER) that signs those."""
     by_device: dict[str, User] = field(default_factory=dict)
-    """The users with password files, by the names in those."""
+    """The users that have password files, by each device name in those files."""
     logins: dict[str, LoginSettings] = field(default_factory=dict)
-    """By login name. A user gets its settings when the configuration is applied."""
+    """The login settings, such as password hashes, by user name.
+
+    They are copied to the `User` objects when this configuration is applied.
+    """
     widened: dict[str, User] = field(default_factory=dict)
-    """The versions that only add access. The users in `by_name` take them over when the configuration is applied."""
+    """The new versions of those users whose configuration change takes no access away, by user name.
+
+    The existing `User` objects stay in `by_name`, and copy the new permissions when the configuration is applied.
+    """
     configured: set[str] = field(default_factory=set)
     """All login names, also those of invalid users."""
     hosts: set[str] = field(default_factory=lambda: {DEFAULT_HOST})
     serves_mqtt: bool = False
     violations: dict[str, FieldViolation] = field(default_factory=dict)
-    """By resource name."""
+    """The configuration errors, by the name of the StoreUser resource."""
     files: dict[str, PasswordFile] = field(default_factory=dict, repr=False)
-    """The password files by their text. Parsing them all at each change would stop the Store for a second."""
+    """Cache of parsed password files, by their text. Parsing them all at each change would stall the Store."""
 
     def named_by(self, names: Iterable[str]) -> set[User | None]:
-        """Return the users that have one of the names of a certificate."""
+        """Return the users that a client certificate with these names identifies.
+
+        The set contains None if a name belongs to a user with an invalid configuration.
+        """
         return {self.by_certificate[name] for name in names if name in self.by_certificate}
 
     def updated(
         self, document: ConfigDocument, store: NamespacedName, check_certificate: Callable[[str], None]
     ) -> "Users":
-        """Return the users of a newer document; those that lose no access are the same objects.
+        """Return the `Users` that a newer configuration document defines.
 
-        `check_certificate` raises `FieldError` for a certificate name that no user may have.
+        A user that loses no access keeps its existing `User` object. The callback `check_certificate` is given a user's
+        certificate name, and must raise `FieldError` if that name is not allowed.
         """
         users, valid = Users(), []
         for manifest, reading in zip(document.manifests, read_objects(document.manifests), strict=True):
@@ -79,17 +95,17 @@ class Users:
                         users.by_certificate[manifest["spec"]["certificateName"]] = None
         counts = Counter(key for resource in valid for key in _unique_fields(resource))
         # Of two fleets with one authority, the one that is already served keeps it.
-        for each in sorted(valid, key=lambda each: not self._has_fleet(each.username)):
+        for owner in sorted(valid, key=lambda owner: not self._has_fleet(owner.username)):
             try:
-                if shared := next((key for key in _unique_fields(each) if counts[key] > 1), None):
+                if shared := next((key for key in _unique_fields(owner) if counts[key] > 1), None):
                     raise FieldError(shared[0], f"another StoreUser has {shared[1]!r} too: change or remove one")
-                fleet = Fleet.read(each, document, partial(users._parsed, earlier=self))
-                login = LoginSettings(users._passwords(each, document), each.spec.limits, fleet)
-                version = self._user(each, login, _authorities(each, document), serves_mqtt=users.serves_mqtt)
+                fleet = Fleet.read(owner, document, partial(users._parsed, earlier=self))
+                login = LoginSettings(users._passwords(owner, document), owner.spec.limits, fleet)
+                version = self._user(owner, login, _authorities(owner, document), serves_mqtt=users.serves_mqtt)
                 user = self._continued(version)
                 if not user.authorities.isdisjoint(users.by_authority):
                     raise FieldError("spec.devices.caFrom", "another StoreUser has this authority: use one per fleet")
-                if name := each.spec.certificate_name:
+                if name := owner.spec.certificate_name:
                     check_certificate(name)
                     users.by_certificate[name] = user
                 users.by_name[user.name] = user
@@ -97,7 +113,7 @@ class Users:
                 users.widened |= {} if version is user else {user.name: version}
                 users.by_authority |= dict.fromkeys(user.authorities, user)
             except FieldError as error:
-                users.violations[each.metadata.name] = error.violation
+                users.violations[owner.metadata.name] = error.violation
         users._index_devices(self.by_device)
         users._report_fleets(valid)
         return users
@@ -107,12 +123,16 @@ class Users:
         return self.files[text]
 
     def _report_fleets(self, resources: Iterable[StoreUser]) -> None:
-        for each in resources:
-            if each.username in self.logins and (violation := self.logins[each.username].fleet.violation):
-                self.violations.setdefault(each.metadata.name, violation)
+        for resource in resources:
+            if resource.username in self.logins and (violation := self.logins[resource.username].fleet.violation):
+                self.violations.setdefault(resource.metadata.name, violation)
 
     def _index_devices(self, previous: dict[str, User]) -> None:
-        """Give each login name one owner: a user with its own password, or else the fleet that already serves it."""
+        """Fill `by_device`, which maps the login name of each device to the user that it belongs to.
+
+        Several users may list the same name. If a user is itself called by that name and has a password, no device gets
+        the name. Otherwise, the user that had the device in `previous` keeps it.
+        """
         for device, user in previous.items():
             if user.name in self.logins and device in self.logins[user.name].fleet.passwords:
                 self.by_device[device] = self.by_name[user.name]
@@ -139,7 +159,10 @@ class Users:
         return tuple(found)
 
     def _continued(self, version: User) -> User:
-        """Return the present user if a version takes nothing from it, and otherwise that version."""
+        """Return the `User` object to use after a user's configuration has changed to `version`.
+
+        That is the existing object if the change takes no access away, and otherwise `version`.
+        """
         known = self.by_name.get(version.name)
         return known if known and (version is known or version.includes(known)) else version
 
@@ -153,7 +176,7 @@ class Users:
         spec = resource.spec.model_copy(update=dict.fromkeys(LIVE_FIELDS) | {"permissions": permissions})
         team = team_of(resource.metadata.name)
         # Without MQTT, a name is inserted as it is, like in RabbitMQ.
-        has_patterns = any("{username}" in topic.write + topic.read for each in permissions for topic in each.topics)
+        has_patterns = any("{username}" in topic.write + topic.read for host in permissions for topic in host.topics)
         topic_name = name_in_address(resource.username) if serves_mqtt and has_patterns else resource.username
         known = self.by_name.get(resource.username)
         if (
@@ -170,13 +193,20 @@ class Users:
 
 
 def _without_named_rules(granted: Permission) -> Permission:
-    """Remove the rules that `Fleet` holds. An empty rule remains, because having none would allow other topics."""
-    common = tuple(each for each in granted.mqtt if each.usernames is None)
+    """Return a copy of a permission without the MQTT rules for specific user or device names.
+
+    Those rules are kept in `Fleet` instead. If no rule is left, the copy gets an empty one, because a permission
+    without any MQTT rule would not restrict topics.
+    """
+    common = tuple(rule for rule in granted.mqtt if rule.usernames is None)
     return granted.model_copy(update={"mqtt": common or (MqttRule(),)}) if granted.mqtt else granted
 
 
 def _stated_hosts(manifest: dict[str, Any], default: set[str]) -> set[str]:
-    """Read the manifest itself, so that a removal applies even if another field is invalid."""
+    """Return the virtual host names in a Store's unvalidated manifest, or `default` if it is malformed.
+
+    The manifest is read directly, so that removing a virtual host takes effect even if another field is invalid.
+    """
     with suppress(AttributeError, KeyError, TypeError):
         return {host["name"] for host in manifest.get("spec", {}).get("virtualHosts") or ()}
     return default

@@ -27,19 +27,22 @@ log = structlog.stdlib.get_logger(__name__)
 CLOSE_SECONDS = 3.0
 """Time that a client has to read and answer `connection.close`."""
 FLUSH_SECONDS = 10.0
-"""Time that it has to read its last deliveries and disconnect, after its own close."""
+"""Seconds that a client has to read its last deliveries and disconnect, after it has sent `connection.close`."""
 PROBE_HEARTBEAT = 2
 _OPEN, _CLOSE, _CLOSE_OK = map(LONG.pack, (Method.CHANNEL_OPEN, Method.CHANNEL_CLOSE, Method.CHANNEL_CLOSE_OK))
 _CONNECTION_CLOSE, _CONNECTION_CLOSE_OK = map(LONG.pack, (Method.CONNECTION_CLOSE, Method.CONNECTION_CLOSE_OK))
 
 
 class AmqpConnection(ClientProtocol):
-    """Frames are handled in order. While one waits, for a commit or for an alarm to clear, nothing more is read."""
+    """One AMQP connection, whose frames are handled in order.
+
+    While a frame waits for a commit or for an alarm to clear, nothing more is read.
+    """
 
     def __init__(self, broker: Broker, routes: Routes, client: Client) -> None:
         self._broker = broker
         self._gate = broker.gates[DEFAULT_HOST]
-        """That of its virtual host, from the first channel on."""
+        """The publish gate (flow control) of the connection's virtual host. It is set when a channel opens."""
         self._routes = routes
         self._client = client
         self._link: Link
@@ -49,21 +52,21 @@ class AmqpConnection(ClientProtocol):
         self._input = b""
         self._started = self._paused = self._congested = self._closing = self._lost = self._has_read = False
         self._lingering = False
-        """Whether the client's close has been answered, and the client is expected to disconnect."""
+        """Whether the server has answered the client's `connection.close`, and waits for it to disconnect."""
         self._pending: asyncio.Task[None] | None = None
         self._blocked = ""
         self._read_at = self._written_at = self._abort_at = inf
 
     # Transport
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """See `asyncio.Protocol`."""
+        """Handle a new connection."""
         self._link = Link(
             cast("asyncio.Transport", transport), self._client, self._broker.payloads, self._broker.loop_pass
         )
         self._handshake = Handshake(self._link, self._broker)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """See `asyncio.Protocol`."""
+        """Handle the end of the connection."""
         self._lost = True
         self._input = b""
         self._link.output.discard()
@@ -71,11 +74,11 @@ class AmqpConnection(ClientProtocol):
         self._client.closed()
 
     def pause_writing(self) -> None:
-        """See `asyncio.Protocol`."""
+        """Stop sending messages, because the transport's write buffer is full."""
         self._link.output.writable = False
 
     def resume_writing(self) -> None:
-        """See `asyncio.Protocol`."""
+        """Handle a write buffer that has drained."""
         self._link.output.writable = True
         asyncio.get_running_loop().call_soon(self._write_more)
 
@@ -89,7 +92,7 @@ class AmqpConnection(ClientProtocol):
                 self._process()
 
     def data_received(self, data: bytes) -> None:
-        """See `asyncio.Protocol`."""
+        """Handle bytes that have arrived."""
         self._has_read = True
         self._input = self._input + data if self._input else data
         if self._started or self._read_protocol_header():
@@ -116,7 +119,7 @@ class AmqpConnection(ClientProtocol):
         return not self._closing and (self._pending is not None or self._congested or unread)
 
     def _process(self) -> None:
-        """Handle the complete frames, and read on unless one has to wait."""
+        """Handle the complete frames in the input, and pause reading while one of them has to wait."""
         if not (self._waiting or self._closing):
             self._input = self._input[self._handle_frames(self._input) :]
         if self._lingering:
@@ -130,7 +133,7 @@ class AmqpConnection(ClientProtocol):
             (transport.pause_reading if self._paused else transport.resume_reading)()
 
     def _handle_frames(self, data: bytes) -> int:
-        """Return the number of bytes that were handled."""
+        """Handle the complete frames at the start of `data`, and return the number of bytes consumed."""
         at = 0
         available = len(data)
         limit = self._link.frame_max
@@ -151,7 +154,7 @@ class AmqpConnection(ClientProtocol):
                 break
             try:
                 if not channel or method in (_OPEN, _CLOSE):
-                    pending = self._own_frame(kind, number, payload)
+                    pending = self._handle_connection_frame(kind, number, payload)
                 elif (
                     method == PUBLISH
                     and not channel.transaction
@@ -178,7 +181,7 @@ class AmqpConnection(ClientProtocol):
             self._release()
         self._process()
 
-    def _own_frame(self, kind: int, number: int, payload: bytes) -> Pending:
+    def _handle_connection_frame(self, kind: int, number: int, payload: bytes) -> Pending:
         """Handle a frame that concerns the connection, or opens or closes a channel."""
         if kind not in (METHOD, frames.HEADER, frames.BODY, frames.HEARTBEAT):
             raise AmqpError(Code.FRAME_ERROR, f"{kind} is not a frame type")
@@ -226,7 +229,7 @@ class AmqpConnection(ClientProtocol):
 
     # Flow control
     def _check_capacity(self) -> bool:
-        """Return whether the client may publish now, or else start to wait."""
+        """Return whether the client may publish now. If not, register to resume when the congestion ends."""
         if not self._gate.congested:
             return True
         self._congested = True
@@ -245,7 +248,7 @@ class AmqpConnection(ClientProtocol):
         self._blocked = reason
 
     def tick(self, now: float) -> None:
-        """See `ClientProtocol`."""
+        """Send a heartbeat if one is due, and drop the connection if the client has timed out. See `ClientProtocol`."""
         link = self._link
         interval = self._handshake.heartbeat
         if self._closing:
@@ -274,7 +277,7 @@ class AmqpConnection(ClientProtocol):
 
     # Closing
     def _fail(self, number: int, method: int, error: Exception) -> None:
-        """Close a channel or the connection because of an error."""
+        """Close the channel `number` or the whole connection, depending on the error's AMQP reply code."""
         if isinstance(error, ServiceError):
             error = AmqpError.of(error)
         elif not isinstance(error, AmqpError):
@@ -293,7 +296,7 @@ class AmqpConnection(ClientProtocol):
             self._link.send(number, Method.CHANNEL_CLOSE, error.code, str(error), method)
 
     def end(self, error: ServiceError) -> None:
-        """See `ClientProtocol`."""
+        """Close the connection at once, first sending `error` to the client if that is possible."""
         if self._lingering or not self._started:
             self._hang_up()
         elif not self._closing:
@@ -305,7 +308,10 @@ class AmqpConnection(ClientProtocol):
         asyncio.get_running_loop().call_soon(self._process)
 
     def _look_for_close(self) -> None:
-        """Discard the input, in which frames may no longer be recognizable, until the client closes too."""
+        """Discard a failed connection's input, and hang up when it has `connection.close` or `close-ok`.
+
+        The bytes are searched directly, because the frame boundaries may have been lost.
+        """
         data = self._input
         self._input = self._input[-frames.OVERHEAD :]
         if _CONNECTION_CLOSE in data:
@@ -314,7 +320,7 @@ class AmqpConnection(ClientProtocol):
             self._hang_up()
 
     async def _close_channel(self, number: int) -> None:
-        """Answer once the channel's messages are stored, so that a client without confirms can rely on its close."""
+        """Close a channel, and reply once its messages are stored. A client without confirms can rely on that reply."""
         if channel := self._channels.get(number):
             await channel.finish()
             self._channels.pop(number, None)
@@ -338,7 +344,7 @@ class AmqpConnection(ClientProtocol):
         self._link.output.close()
 
     def _release(self) -> None:
-        """Stop serving. It may be called again."""
+        """Close all channels and the session. Calling this more than once is safe."""
         self._closing = True
         self._gate.cancel_wait(self._resume)
         channels = self._channels.values()
@@ -354,7 +360,10 @@ class AmqpConnection(ClientProtocol):
 
     # Inspection
     def describe(self, status: pb.ConnectionStatus) -> None:
-        """See `ClientProtocol`."""
+        """Fill in the AMQP details of a connection's status, such as its name and message counts.
+
+        The caller sets `peer`, `user`, `virtual_host`, `tls` and `since`.
+        """
         status.protocol = "AMQP 0-9-1"
         status.name = self._handshake.name
         status.client = self._handshake.client
@@ -363,15 +372,15 @@ class AmqpConnection(ClientProtocol):
         status.delivered = self._link.delivered
         status.blocked = self._blocked
         status.channels = len(self._channels)
-        status.consumers = sum(len(each.consuming.consumers) for each in self._channels.values())
-        status.unacked = sum(len(each.consuming.unacked) for each in self._channels.values())
+        status.consumers = sum(len(channel.consuming.consumers) for channel in self._channels.values())
+        status.unacked = sum(len(channel.consuming.unacked) for channel in self._channels.values())
 
     def channels(self) -> list[ChannelStatus]:
-        """See `ClientProtocol`."""
+        """Return the status of the connection's channels, if the protocol has any."""
         return [
             ChannelStatus(
                 number,
-                [(each.queue.spec.name, tag) for tag, each in channel.consuming.consumers.items()],
+                [(sub.queue.spec.name, tag) for tag, sub in channel.consuming.consumers.items()],
                 channel.consuming.prefetch,
                 channel.publishing.confirming,
                 channel.transaction is not None,
@@ -383,14 +392,17 @@ class AmqpConnection(ClientProtocol):
 
     @property
     def buffered_bytes(self) -> int:
-        """See `ClientProtocol`."""
+        """The memory that closing the connection would free."""
         channels = sum(
-            CHANNEL_BYTES + each.buffered_bytes + CONSUMER_BYTES * len(each.consuming.consumers)
-            for each in self._channels.values()
+            CHANNEL_BYTES + channel.buffered_bytes + CONSUMER_BYTES * len(channel.consuming.consumers)
+            for channel in self._channels.values()
         )
         return 0 if self._lost else len(self._input) + self._link.output.buffered_bytes + channels
 
 
 def _method_of(kind: int, payload: bytes) -> int:
-    """Return the class and method ID to which a frame belongs."""
+    """Return the combined class and method ID of a frame.
+
+    Frames other than method frames count as part of `basic.publish`.
+    """
     return int.from_bytes(payload[:4]) if kind == METHOD else Method.BASIC_PUBLISH

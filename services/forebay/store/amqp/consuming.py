@@ -19,23 +19,30 @@ from forebay.store.queueing.delivery.consumers import Consumer
 from forebay.store.queueing.delivery.shared_prefetch import SharedPrefetch
 
 MAX_CONSUMERS = 1000
-"""Per channel."""
+"""Maximum number of consumers on one channel."""
 
 Delivery = tuple[int, tuple[Subscription, int]]
-"""A delivery tag, its subscription, and what to add to the tag to get its number there."""
+"""An unacknowledged delivery, as the tuple (delivery tag, (subscription, offset)).
+
+The channel and the subscription number their deliveries separately. The subscription's number is the delivery tag plus
+the offset.
+"""
 
 
 class Consuming:
-    """A `Receiver`. `fail` closes the channel."""
+    """Tracks the consumers and unacknowledged deliveries of one AMQP channel, and sends their messages.
+
+    It implements `Receiver`. The `fail` callback closes the channel.
+    """
 
     def __init__(
         self, link: Link, channel: int, subscribe: SubscriptionFactory, fail: Callable[[AmqpError], None]
     ) -> None:
         self.consumers: dict[str, Subscription] = {}
-        """By consumer tag."""
+        """The channel's active subscriptions, by consumer tag."""
         self.unacked: OrderedDict[int, tuple[Subscription, int]] = OrderedDict()
         self.prefetch = 0
-        """The limit of each new consumer."""
+        """The prefetch limit that each new consumer gets; 0 for no limit."""
         self._link = link
         self._channel = channel
         self._subscribe = subscribe
@@ -44,13 +51,16 @@ class Consuming:
         self._unused_prefetch = UnusedPrefetch()
         self._has_priorities = False
         self._holders: dict[Subscription, None] = {}
-        """Those of `basic.get` and of cancelled consumers, while they have unsettled deliveries."""
+        """The subscriptions that receive no more messages, but still have unacknowledged deliveries.
+
+        They belong to cancelled consumers or to `basic.get` calls.
+        """
         self._getters: dict[Queue, Subscription] = {}
         self._encoders: dict[Subscription, DeliveryEncoder] = {}
         self._first_prefetches: dict[Subscription, int] = {}
         self._next_tag = 1
         self._counted = 0
-        """The number of consumers for which the connection is charged."""
+        """The number of this channel's consumers that count against the connection's limits."""
 
     # Consumers
     def check_tag(self, tag: str) -> None:
@@ -114,7 +124,7 @@ class Consuming:
             self._close_if_done(subscription)
 
     def cancelled(self, subscription: Subscription, error: ServiceError) -> None:
-        """See `Receiver`."""
+        """Handle a subscription that its queue has cancelled. See `Receiver`."""
         tag = subscription.consumer.name
         consuming = self.consumers.get(tag) is subscription
         if consuming:
@@ -136,7 +146,10 @@ class Consuming:
             self._unused_prefetch.note(self._raise_prefetches)
 
     def _raise_prefetches(self) -> None:
-        """Give the channel's prefetch to its consumers of quorum queues, but no less than each has started with."""
+        """Apply the channel's prefetch limit to its consumers of quorum queues.
+
+        No consumer gets less than the limit that it started with.
+        """
         for subscription, first in self._first_prefetches.items():
             if subscription.started and subscription.queue.spec.always_persistent:
                 subscription.consumer.prefetch = max(first, self.prefetch)
@@ -149,23 +162,27 @@ class Consuming:
 
     def _request(self, tag: str) -> None:
         if subscription := self.consumers.get(tag):
-            for preferred in self._outranking(subscription) if self._has_priorities else ():
+            for preferred in self._higher_priority_consumers(subscription) if self._has_priorities else ():
                 preferred.request()
             subscription.request()
 
-    def _outranking(self, subscription: Subscription) -> list[Subscription]:
-        """Return the channel's consumers of the same queue that may use its turn first, in that order."""
-        rivals = (each for each in self.consumers.values() if each.queue is subscription.queue)
-        higher = (each for each in rivals if each.consumer.priority > subscription.consumer.priority)
-        return sorted(higher, key=lambda each: -each.consumer.priority)
+    def _higher_priority_consumers(self, subscription: Subscription) -> list[Subscription]:
+        """Return the channel's consumers of the same queue that have a higher priority, highest first."""
+        rivals = (other for other in self.consumers.values() if other.queue is subscription.queue)
+        higher = (other for other in rivals if other.consumer.priority > subscription.consumer.priority)
+        return sorted(higher, key=lambda other: -other.consumer.priority)
 
     def wake(self) -> None:
-        """Let every consumer ask for more."""
+        """Let every consumer request more messages from its queue."""
         for subscription in self.consumers.values():
             subscription.wake()
 
     def stop(self) -> None:
-        """Take no more messages, so that those which one consumer returns do not count as delivered to the next."""
+        """Stop sending messages to all of this channel's consumers.
+
+        Do this before closing them. Otherwise, the messages that one consumer requeues would go to the next consumer,
+        and count as delivered again.
+        """
         for subscription in self.consumers.values():
             subscription.consumer.credit = 0
 
@@ -201,19 +218,19 @@ class Consuming:
     # Deliveries
     @property
     def writable(self) -> bool:
-        """See `Receiver`."""
+        """Whether the receiver can accept another batch. See `Receiver`."""
         return self._link.output.ready
 
     def deliver(
         self, subscription: Subscription, contents: Sequence[bytes], earlier: Sequence[int], first: int
     ) -> None:
-        """See `Receiver`."""
+        """Send stored messages to the client, with delivery numbers that start at `first`. See `Receiver`."""
         tag = self._next_tag
         self._next_tag += len(contents)
         if not subscription.consumer.no_ack:
             origin = subscription, first - tag
-            for each in range(tag, self._next_tag):
-                self.unacked[each] = origin
+            for new_tag in range(tag, self._next_tag):
+                self.unacked[new_tag] = origin
         self._link.delivered += len(contents)
         queue = subscription.queue
         encoder = self._encoders.get(subscription)
@@ -227,20 +244,26 @@ class Consuming:
 
     # Settlements
     def take(self, tag: int, *, multiple: bool) -> list[Delivery]:
-        """Remove the deliveries that a settlement names. Raises `AmqpError` for an unknown tag."""
+        """Remove and return the deliveries that an ack, nack or reject refers to.
+
+        Raises `AmqpError` for an unknown tag.
+        """
         unacked = self.unacked
         if tag not in unacked and (tag or not multiple):
             raise AmqpError(Code.PRECONDITION_FAILED, f"unknown delivery tag {tag}: settle each once, on its channel")
         if not multiple:
             return [(tag, unacked.pop(tag))]
-        return [(each, unacked.pop(each)) for each in list(takewhile((tag or self._next_tag).__ge__, unacked))]
+        return [(key, unacked.pop(key)) for key in list(takewhile((tag or self._next_tag).__ge__, unacked))]
 
     def restore(self, deliveries: Iterable[Delivery]) -> None:
-        """Undo `take`."""
+        """Mark deliveries as unacknowledged again, after `take` has removed them."""
         self.unacked = OrderedDict(sorted([*self.unacked.items(), *deliveries]))
 
     def settle(self, deliveries: Iterable[Delivery], disposition: int) -> None:
-        """Settle taken deliveries, in as few ranges as possible."""
+        """Acknowledge, reject or requeue deliveries that `take` has returned, as `disposition` says.
+
+        Consecutive deliveries are passed to their queue as a single range.
+        """
         ranges: dict[Subscription, list[list[int]]] = {}
         for tag, (subscription, offset) in deliveries:
             own = ranges.setdefault(subscription, [])

@@ -10,7 +10,7 @@ from forebay.store.errors import UnknownSpanError
 
 
 class HeldMessages:
-    """Held messages, ordered by sequence number. Their contents may be paged out."""
+    """A queue's fetched but unacknowledged messages, by sequence number. Their contents may be paged out."""
 
     def __init__(self) -> None:
         self._firsts: list[int] = []
@@ -21,18 +21,21 @@ class HeldMessages:
         """Number of messages whose contents are in memory."""
         self.ram_bytes = 0
         self.parked = RangeSet()
-        """Messages that are only in the index. They are part of `count` and `size_bytes`, but have no run."""
+        """Sequence numbers of the unacknowledged messages that are kept only in the on-disk index.
+
+        They are part of `count` and `size_bytes`, but have no batch (`Run`) in memory.
+        """
 
     def __iter__(self) -> Iterator[Run]:
         return iter(self._runs)
 
     @property
     def runs(self) -> int:
-        """The number of runs."""
+        """The number of runs (batches of consecutive messages) in which the held messages are kept."""
         return len(self._runs)
 
     def add(self, run: Run) -> None:
-        """Add a fetched run."""
+        """Add a batch of consecutive messages that has been fetched."""
         if not self._firsts or run.first > self._firsts[-1]:
             self._firsts.append(run.first)
             self._runs.append(run)
@@ -43,18 +46,21 @@ class HeldMessages:
         self._count(run, 1)
 
     def find(self, span: Span) -> list[Run]:
-        """Return the messages of a span, in order. Raises `UnknownSpanError` if any is not held."""
+        """Return the messages in a sequence range, in order.
+
+        Raises `UnknownSpanError` if any is not in this collection.
+        """
         start, stop = self._bounds(span)
         end = span.first + span.count
         return [run.part(max(0, span.first - run.first), end - run.first) for run in self._runs[start:stop]]
 
     def check(self, spans: Iterable[Span]) -> None:
-        """Raise like `find`."""
+        """Raise `UnknownSpanError` unless all messages in these sequence ranges are fetched and unacknowledged."""
         for span in spans:
             self._bounds(span)
 
     def take(self, span: Span) -> list[Run]:
-        """Remove and return the messages of a span. Raises like `find`."""
+        """Remove and return the messages in a sequence range. Raises like `find`."""
         _, seq, count = span
         at = bisect_left(self._firsts, seq)
         if at < len(self._runs) and (run := self._runs[at]).first == seq and len(run.ids) == count:
@@ -83,7 +89,10 @@ class HeldMessages:
         return taken
 
     def park(self, span: Span) -> list[Run]:
-        """Keep only the sequence numbers of a span, and return its runs. Raises like `find`."""
+        """Drop a range of unacknowledged messages from memory, keeping only their sequence numbers.
+
+        Returns the dropped batches. Raises like `find`.
+        """
         runs = self.take(span)
         self.parked.toggle(range(span.first, span.first + span.count))
         self.count += span.count
@@ -91,7 +100,10 @@ class HeldMessages:
         return runs
 
     def unpark(self, seqs: range, size_bytes: int, runs: Iterable[Run]) -> None:
-        """Replace parked messages of a total size with those of their runs that could be read."""
+        """Bring unacknowledged messages that were kept only on disk back into memory.
+
+        `seqs` are their sequence numbers, `size_bytes` is their total size, and `runs` has those that could be read.
+        """
         self.parked.toggle(seqs)
         self.count -= len(seqs)
         self.size_bytes -= size_bytes
@@ -99,9 +111,9 @@ class HeldMessages:
             self.add(run)
 
     def overlapping(self, seqs: range) -> Iterator[range]:
-        """Yield the held ranges within a range."""
+        """Yield the parts of a sequence range whose messages are fetched and unacknowledged."""
         found = self._overlapping_runs(seqs)
-        return iter(merge(found, self.parked.within(seqs), key=lambda each: each.start)) if self.parked else found
+        return iter(merge(found, self.parked.within(seqs), key=lambda part: part.start)) if self.parked else found
 
     def _overlapping_runs(self, seqs: range) -> Iterator[range]:
         at = max(0, bisect_right(self._firsts, seqs.start) - 1)
@@ -113,7 +125,7 @@ class HeldMessages:
                 yield part
 
     def without(self, ranges: Iterable[range]) -> Iterator[range]:
-        """Yield the parts of these ranges that are not held."""
+        """Yield these ranges of sequence numbers, leaving out the fetched but unacknowledged messages."""
         for seqs in ranges:
             start = seqs.start
             for held in self.overlapping(seqs):
@@ -124,7 +136,10 @@ class HeldMessages:
                 yield range(start, seqs.stop)
 
     def page_out(self, count: int, page_out: Callable[[Run], Run]) -> int:
-        """Page out whole runs, newest first, until `count` messages are reached. Return the number paged out."""
+        """Move the contents of about `count` unacknowledged messages from memory to disk, newest first.
+
+        Only whole batches are moved. Return the number of messages moved.
+        """
         done = 0
         for at in range(len(self._runs) - 1, -1, -1):
             if done >= count or not self.ram_count:
@@ -138,7 +153,7 @@ class HeldMessages:
         return done
 
     def _bounds(self, span: Span) -> tuple[int, int]:
-        """Return the slice bounds of the runs that cover a span."""
+        """Return the slice bounds of the message batches that cover a sequence range."""
         stop = span.first + span.count
         start = at = bisect_right(self._firsts, span.first) - 1
         seq = span.first

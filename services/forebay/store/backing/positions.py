@@ -1,4 +1,7 @@
-"""Positions in a backing queue: which of them hold a message, and removal up to one."""
+"""Helpers for reading a queue by message position, as Spark does.
+
+They find the positions that hold a message, and remove the messages before a given position.
+"""
 
 from collections.abc import Iterable, Sequence
 from typing import Protocol
@@ -11,39 +14,53 @@ REMOVE_MESSAGES = 8192
 
 
 class Level(Protocol):
-    """One priority level of a queue that can be read by position. Nothing here removes a message."""
+    """The interface to one priority level of a queue, for readers that address messages by position.
+
+    None of its methods deletes a message.
+    """
 
     def __len__(self) -> int:
-        """See `BackingQueue`."""
+        """Return the number of ready messages."""
         ...
 
     @property
     def octets(self) -> int:
-        """See `BackingQueue`."""
+        """Size of the ready messages in bytes."""
         ...
 
     def head(self) -> Run | None:
-        """See `BackingQueue`."""
+        """Return the first ready message, possibly without its content, or None."""
         ...
 
     def drop(self, count: int) -> list[Run]:
-        """See `BackingQueue`."""
+        """Take up to `count` messages that a length limit should drop, and return them, possibly without contents.
+
+        They are the oldest ones. With priorities, the queue's `LevelOrder` chooses the level. They stay unacknowledged
+        until `ack` or `requeue`.
+        """
         ...
 
     async def warm_victims(self) -> None:
-        """See `BackingQueue`."""
+        """Load from disk the messages that the next call of `drop` will take from the queue."""
         ...
 
     async def hold(self, wanted: Sequence[range]) -> list[Run]:
-        """Hold and return ready messages of these ascending ranges. Call it again until it returns none."""
+        """Take the ready messages with these sequence numbers, and return them as unacknowledged.
+
+        The ranges must be ascending. One call may return only some of the messages, so repeat it until the result is
+        empty.
+        """
         ...
 
     def requeue(self, spans: Sequence[Span]) -> None:
-        """See `BackingQueue`."""
+        """Return unacknowledged messages to their original positions. See `BackingQueue`."""
         ...
 
     def resume_delivery(self, seq: int, earlier: int) -> None:
-        """Count a held message as being delivered, after this many earlier deliveries."""
+        """Record a new delivery of the unacknowledged message `seq`.
+
+        `earlier` is the number of times that it was delivered before.
+        """
         ...
 
     @property
@@ -52,7 +69,7 @@ class Level(Protocol):
         ...
 
     def occupied(self, within: range) -> list[range]:
-        """Return the sequence numbers of the ready and held messages, as ascending ranges that do not touch.
+        """Return the sequence numbers of the ready and unacknowledged messages, as ascending, non-adjacent ranges.
 
         Those outside `within` may be omitted.
         """
@@ -60,16 +77,20 @@ class Level(Protocol):
 
     @property
     def runs(self) -> int:
-        """The number of runs in which the ready messages outside delta are kept."""
+        """The number of in-memory batches that hold ready messages. Messages that are only on disk need none."""
         ...
 
     @property
     def held_runs(self) -> int:
-        """The number of runs in which the held messages are kept."""
+        """The number of in-memory batches that hold unacknowledged messages."""
         ...
 
     def shrink(self) -> None:
-        """Page out all contents and the metadata of ready messages, and make a checkpoint due if that frees more."""
+        """Free as much memory as possible by moving messages to disk.
+
+        This moves the bodies of all messages, and the metadata of ready messages. It also requests a checkpoint of the
+        queue index if that would free more memory.
+        """
         ...
 
     def skip_to(self, seq: int) -> None:
@@ -85,18 +106,19 @@ def get_levels(queue: BackingQueue) -> Sequence[Level]:
 def merged(ranges: Iterable[range]) -> list[range]:
     """Sort ranges, and join those that touch or overlap."""
     joined: list[range] = []
-    for each in sorted(ranges, key=lambda each: each.start):
-        if joined and each.start <= joined[-1].stop:
-            joined[-1] = range(joined[-1].start, max(joined[-1].stop, each.stop))
+    for seqs in sorted(ranges, key=lambda seqs: seqs.start):
+        if joined and seqs.start <= joined[-1].stop:
+            joined[-1] = range(joined[-1].start, max(joined[-1].stop, seqs.stop))
         else:
-            joined.append(each)
+            joined.append(seqs)
     return joined
 
 
 def remove_before(queue: BackingQueue, priority: int, seq: int) -> int | None:
-    """Remove some of a level's ready messages below `seq`, and return their number.
+    """Remove a batch of the ready messages with sequence numbers below `seq` from one priority level.
 
-    Returns None if there are none, and 0 if the level's `warm_victims` must be awaited first.
+    Returns the number removed, or None if there are no such messages. The result is 0 if they must first be loaded from
+    disk, by awaiting the level's `warm_victims`.
     """
     level = get_levels(queue)[priority]
     head = level.head()

@@ -1,4 +1,4 @@
-"""A priority queue built from one backing queue per priority level."""
+"""A priority queue that stores the messages of each priority in a separate backing queue."""
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack
@@ -25,18 +25,27 @@ from forebay.store.backing.run import Arrival, Run, Span, make_span, total
 T = TypeVar("T")
 
 RANK = 48
-"""Bit offset of the level's rank in a position. The highest priority has rank 0."""
+"""Number of low bits in a priority queue's message position that hold the message's sequence number.
+
+The higher bits identify the priority level. They are 0 for the highest priority, so positions sort by priority first.
+"""
 MAX_DROPPED_IN_TURNS = 10_000
-"""Beyond this many messages, a queue that is emptied is dropped level by level, which is much faster."""
+"""Number of dropped messages from which emptying a whole quorum queue takes a faster path.
+
+Normally, messages are dropped one at a time, alternating between normal and high priority. The faster path drops all
+messages of one priority, and then those of the other.
+"""
 
 
 class PriorityQueue:
-    """A `BackingQueue` that delivers and drops from its levels in a `LevelOrder`.
+    """A `BackingQueue` with priorities, built from one backing queue for each priority level.
 
-    `levels` is ordered by priority, 0 first. Priorities above the top level are clamped. Runs and spans carry their
-    level, and counts are sums over all levels. Only the levels that are in use are visited for a message or a commit.
+    `levels` has those queues, priority 0 first. A message with a higher priority than the last level goes into that
+    level. `order` returns the rule that selects the level to deliver or drop from. Counts are totals over all levels,
+    and each returned `Run` or `Span` says which level it belongs to. Idle levels are skipped, to save time.
 
-    `shared_marks` says that the levels' indexes share their marks. Otherwise each level has to store every mark.
+    `shared_marks` means that the levels share one set of named counters (see `mark`). Otherwise, every counter is
+    stored in every level.
     """
 
     def __init__(
@@ -51,17 +60,20 @@ class PriorityQueue:
         self._top = len(levels) - 1
         self._shared_marks = shared_marks
         self._in_use = dict(enumerate(levels))
-        """The levels that may have messages or work to do, lowest first. It is replaced, never changed in place."""
+        """The priority levels that may have messages or pending disk work, by priority, lowest first.
+
+        To add or remove a level, replace this dictionary with a new one instead of modifying it.
+        """
         self._taken: list[BackingQueue] = []
-        """The levels of the batch in progress."""
+        """The per-priority queues whose changes are being written to disk by the current commit."""
 
     def _use(self, level: int) -> BackingQueue:
         if level not in self._in_use:
-            self._in_use = {each: self._levels[each] for each in sorted([*self._in_use, level])}
+            self._in_use = {used: self._levels[used] for used in sorted([*self._in_use, level])}
         return self._levels[level]
 
     def publish(self, arrivals: Sequence[Arrival]) -> list[Span]:
-        """See `BackingQueue`."""
+        """Assign sequence numbers to new messages, and return the assigned ranges in arrival order."""
         if not arrivals:
             return []
         columns = Arrivals.of(arrivals)
@@ -81,7 +93,10 @@ class PriorityQueue:
         return spans
 
     def take(self) -> Batch | None:
-        """See `BackingQueue`. The batch has a part for each level that has changes."""
+        """Return the unwritten changes of all priority levels as one batch, or None if there are none.
+
+        See `BackingQueue`.
+        """
         batches = {level: batch for level, queue in self._in_use.items() if (batch := queue.take())}
         self._in_use = {level: queue for level, queue in self._in_use.items() if level in batches or _is_busy(queue)}
         if not batches:
@@ -91,30 +106,37 @@ class PriorityQueue:
         return Batch(sum(taken, ()), sum(arrivals, ()), sum(releases, ()))
 
     def write(self, batch: Batch, *, sync: bool = True) -> None:
-        """See `BackingQueue`."""
+        """Write the queue changes that `take` returned to disk, with an fsync if `sync` is set. See `BackingQueue`."""
         for queue, part in zip(self._taken, _parts(batch), strict=True):
             if part.needs_disk:
                 queue.write(part, sync=sync)
 
     def settle(self, batch: Batch) -> int:
-        """See `BackingQueue`."""
+        """Complete the commit of a batch of changes that `write` has written; see `BackingQueue`.
+
+        The published messages in it become ready for delivery, and the stored bodies of the removed messages are
+        released.
+        """
         return sum(queue.settle(part) for queue, part in zip(self._taken, _parts(batch), strict=True))
 
     @property
     def unsynced(self) -> bool:
-        """See `BackingQueue`."""
+        """Whether there are writes that have not been synced."""
         return any(queue.unsynced for queue in self._in_use.values())
 
     def sync(self) -> None:
-        """See `BackingQueue`."""
+        """Make all writes durable. See `BackingQueue`."""
         for queue in self._in_use.values():
             if queue.unsynced:
                 queue.sync()
 
     def fetch(self, count: int, octets: int, *, counted: bool = True) -> list[Run]:
-        """See `BackingQueue`."""
+        """Return messages from the head of the queue, with their contents, and mark them as unacknowledged.
+
+        The limits are `count` messages and `octets` bytes, but the first message may exceed `octets`.
+        """
         fetched: list[Run] = []
-        while count > 0 and self._takes_turns:
+        while count > 0 and self._alternates_levels:
             level = next_quorum_level(*self._levels)
             queue = self._levels[level]
             fits = not fetched or ((head := queue.head()) and head.size_bytes <= octets)
@@ -137,52 +159,56 @@ class PriorityQueue:
 
     @property
     def cold(self) -> bool:
-        """See `BackingQueue`."""
+        """Whether the head message is paged out, so that `warm` must be awaited before `fetch`."""
         return any(queue.cold for queue in self._next_levels())
 
     @property
     def cooling(self) -> bool:
-        """See `BackingQueue`."""
+        """Whether the messages in memory will soon run out, so that `warm` should load more. See `BackingQueue`."""
         return any(queue.cooling for queue in self._next_levels())
 
     async def warm(self) -> None:
-        """See `BackingQueue`."""
+        """Load contents from disk for the next `fetch`. See `BackingQueue`."""
         for queue in self._next_levels():
             await queue.warm()
 
     def ack(self, spans: Sequence[Span]) -> None:
-        """See `BackingQueue`."""
+        """Acknowledge fetched messages, which removes them. See `BackingQueue`."""
         if len(spans) > 1:
             self.held(spans)
         for queue, part in self._by_level(spans):
             queue.ack(part)
 
     def requeue(self, spans: Sequence[Span]) -> None:
-        """See `BackingQueue`."""
+        """Return unacknowledged messages to their original positions. See `BackingQueue`."""
         self.held(spans)
         for queue, part in self._by_level(spans):
             queue.requeue(part)
 
     def set_deliveries(self, span: Span, times: int, *, on_disk_only: bool) -> None:
-        """See `protocol.set_deliveries`."""
+        """Replace the delivery count of unacknowledged messages; see `protocol.set_deliveries`."""
         set_deliveries(self._levels[span.level], _without_level(span), times, on_disk_only=on_disk_only)
 
     @property
     def damage(self) -> QueueDamage:
-        """See `protocol.get_damage`."""
+        """The missing or damaged data of all priority levels together."""
         return QueueDamage(*map(sum, zip(*map(get_damage, self._levels), strict=True)))
 
     def held(self, spans: Sequence[Span]) -> list[Run]:
-        """See `BackingQueue`."""
+        """Return the unacknowledged messages in these ranges, possibly without contents. See `BackingQueue`."""
         return [
             run.at_level(span.level) for span in spans for run in self._levels[span.level].held([_without_level(span)])
         ]
 
     def drop(self, count: int) -> list[Run]:
-        """See `BackingQueue`."""
+        """Take up to `count` messages that a length limit should drop, and return them, possibly without contents.
+
+        They are the oldest ones. With priorities, the queue's `LevelOrder` chooses the level. They stay unacknowledged
+        until `ack` or `requeue`.
+        """
         dropped: list[Run] = []
         in_turns = count < max(len(self), MAX_DROPPED_IN_TURNS)
-        while in_turns and len(dropped) < count and self._takes_turns:
+        while in_turns and len(dropped) < count and self._alternates_levels:
             level = next_quorum_level(*self._levels, needs_contents=False)
             if not (runs := self._levels[level].drop(1)):
                 return dropped
@@ -195,38 +221,44 @@ class PriorityQueue:
         return dropped
 
     async def warm_victims(self) -> None:
-        """See `BackingQueue`."""
+        """Load from disk the messages that the next call of `drop` will take from the queue."""
         for _, queue in self._victims_first():
             if len(queue):
                 await queue.warm_victims()
-                if not self._takes_turns:
+                if not self._alternates_levels:
                     return
 
     def expire(self, now_ms: int) -> list[Run]:
-        """See `BackingQueue`."""
+        """Take and return the expired ready messages whose metadata is in memory, possibly without contents.
+
+        They stay unacknowledged until `ack` or `requeue`.
+        """
         return [run.at_level(level) for level, queue in self._highest_first() for run in queue.expire(now_ms)]
 
     async def expire_deep(self, now_ms: int) -> list[Run]:
-        """See `BackingQueue`."""
+        """Take and return expired ready messages that are only on disk.
+
+        They stay unacknowledged until `ack` or `requeue`. See `BackingQueue`.
+        """
         expired: list[Run] = []
         for level, queue in self._highest_first():
             expired += [run.at_level(level) for run in await queue.expire_deep(now_ms)]
         return expired
 
     def next_expiry(self) -> int:
-        """See `BackingQueue`."""
+        """Return a lower bound on the next expiry of a ready message, in Unix milliseconds; 0 for never."""
         return min(filter(None, map(methodcaller("next_expiry"), self._in_use.values())), default=0)
 
     async def contents_of(self, runs: Sequence[Run]) -> list[Run]:
-        """See `BackingQueue`."""
+        """Return these messages with their contents loaded, omitting damaged ones."""
         loaded: list[Run] = []
         for level, group in groupby(runs, key=lambda run: run.level):
             loaded += [run.at_level(level) for run in await self._levels[level].contents_of(list(group))]
         return loaded
 
     def head(self) -> Run | None:
-        """See `BackingQueue`."""
-        if self._takes_turns and (head := self._levels[level := next_quorum_level(*self._levels)].head()):
+        """Return the first ready message, possibly without its content, or None."""
+        if self._alternates_levels and (head := self._levels[level := next_quorum_level(*self._levels)].head()):
             return head.at_level(level)
         for level, queue in self._highest_first():
             if head := queue.head():
@@ -234,11 +266,14 @@ class PriorityQueue:
         return None
 
     def position(self, span: Span) -> int:
-        """Combine the level's rank with the sequence number."""
+        """Return the queue position of a range's first message, from its priority level and its sequence number."""
         return (self._top - span.level) << RANK | span.first
 
     async def browse(self, position: int, count: int, octets: int) -> Browsed:
-        """See `BackingQueue`."""
+        """Return a page of messages without removing them, starting at `position` (0 for the queue's head).
+
+        The page has at most `count` messages and `octets` bytes, but its first message may exceed `octets`.
+        """
         page: list[Run] = []
         for rank in range(position >> RANK, len(self._levels)):
             level = self._top - rank
@@ -257,11 +292,11 @@ class PriorityQueue:
 
     @property
     def levels(self) -> Sequence[Level]:
-        """See `positions.get_levels`."""
+        """The priority levels for reading by position, priority 0 first."""
         return [level for queue in self._levels for level in get_levels(queue)]
 
     async def purge(self) -> int:
-        """See `BackingQueue`."""
+        """Remove all ready messages and return their number."""
         return sum([await queue.purge() for queue in self._in_use.values()])
 
     def __len__(self) -> int:
@@ -269,26 +304,26 @@ class PriorityQueue:
 
     @property
     def octets(self) -> int:
-        """See `BackingQueue`."""
+        """Size of the ready messages in bytes."""
         return sum(map(attrgetter("octets"), self._in_use.values()))
 
     @property
     def unacked(self) -> int:
-        """See `BackingQueue`."""
+        """Number of messages that have been taken from the queue, but not yet acknowledged or requeued."""
         return sum(map(attrgetter("unacked"), self._in_use.values()))
 
     @property
     def unacked_octets(self) -> int:
-        """See `BackingQueue`."""
+        """Size of the unacknowledged messages in bytes."""
         return sum(map(attrgetter("unacked_octets"), self._in_use.values()))
 
     @property
     def ram_octets(self) -> int:
-        """See `BackingQueue`."""
+        """Size of the contents in memory, in bytes."""
         return sum(map(attrgetter("ram_octets"), self._in_use.values()))
 
     def insides(self) -> list[LevelStats]:
-        """See `BackingQueue`."""
+        """Return the paging statistics and message rates of each priority level, highest priority first."""
         found: list[LevelStats] = []
         for level, queue in reversed(list(enumerate(self._levels))):
             (stats,) = queue.insides()
@@ -297,13 +332,13 @@ class PriorityQueue:
         return found
 
     def set_target(self, duration: float) -> None:
-        """See `BackingQueue`."""
+        """Limit the messages in memory to `duration` seconds of traffic; inf for no limit."""
         for queue in self._levels:
             queue.set_target(duration)
 
     @property
     def duration(self) -> float:
-        """See `BackingQueue`. Computed over all levels together."""
+        """Seconds of traffic that the messages in memory represent, over all priority levels. See `BackingQueue`."""
         stats = self.insides()
         rates = sum(
             level.ingress_rate + level.egress_rate + level.ack_ingress_rate + level.ack_egress_rate for level in stats
@@ -311,23 +346,26 @@ class PriorityQueue:
         return sum(level.ram_count for level in stats) / rates if rates else inf
 
     def update_rates(self) -> None:
-        """See `BackingQueue`."""
+        """Update the moving averages and the memory target. See `BackingQueue`."""
         for queue in self._levels:
             queue.update_rates()
 
     @property
     def checkpoint_due(self) -> bool:
-        """See `BackingQueue`."""
+        """Whether `checkpoint` should be called."""
         return any(map(attrgetter("checkpoint_due"), self._in_use.values()))
 
     def checkpoint(self) -> None:
-        """See `BackingQueue`."""
+        """Compact the journal files of the queue's on-disk index. See `BackingQueue`."""
         for queue in self._in_use.values():
             if queue.checkpoint_due:
                 queue.checkpoint()
 
     def mark(self, name: bytes, value: int) -> None:
-        """See `BackingQueue`."""
+        """Raise a named counter (a mark) that is stored with the queue to `value`.
+
+        The value becomes durable together with the messages published before this call. See `QueueIndex.mark`.
+        """
         if self._shared_marks:
             self._use(0).mark(name, value)
             return
@@ -336,33 +374,40 @@ class PriorityQueue:
             queue.mark(name, value)
 
     def marks(self) -> dict[bytes, int]:
-        """See `BackingQueue`."""
+        """Return the named counters (marks) that are stored with the queue."""
         if self._shared_marks:
             return self._levels[0].marks()
         return common_marks([queue.marks() for queue in self._levels])
 
     async def unmarked(self) -> list[Run]:
-        """See `BackingQueue`."""
+        """Return the recovered messages that were written after the last update of the queue's named counters (marks).
+
+        A counter update is written after the messages that it describes, so a crash may have kept these messages but
+        lost their updates. See `mark`.
+        """
         return [run.at_level(level) for level, queue in self._highest_first() for run in await queue.unmarked()]
 
     def references(self) -> Iterator[tuple[bytes, int]]:
-        """See `BackingQueue`."""
+        """Yield the ID and reference count of each body that this queue has in the persistent message store.
+
+        The message store rebuilds its reference counts from this.
+        """
         for queue in self._levels:
             yield from queue.references()
 
     def close(self) -> None:
-        """See `BackingQueue`."""
+        """Flush and close the files. See `BackingQueue`."""
         with ExitStack() as stack:
             for queue in self._levels:  # level 0 closes last, because it has the marks of the others
                 stack.callback(queue.close)
 
     def erase(self) -> None:
-        """See `BackingQueue`."""
+        """Drop all message references and delete the files. See `BackingQueue`."""
         for queue in self._levels:
             queue.erase()
 
     def check(self) -> None:
-        """See `BackingQueue`."""
+        """Raise `BrokenQueueError` when an invariant does not hold."""
         for queue in self._levels:
             queue.check()
 
@@ -373,16 +418,22 @@ class PriorityQueue:
         return iter(self._in_use.items()) if self._order() is LevelOrder.DROP_LOWEST else self._highest_first()
 
     @property
-    def _takes_turns(self) -> bool:
-        """Whether the next message may come from either of two levels."""
+    def _alternates_levels(self) -> bool:
+        """Whether deliveries currently alternate between high and normal priority.
+
+        They do in a quorum queue that has ready messages of both priorities.
+        """
         return self._top == 1 and self._order() is LevelOrder.QUORUM and all(map(len, self._levels))
 
     def _next_levels(self) -> Sequence[BackingQueue]:
-        """Return the levels that must be in memory for the next delivery."""
+        """Return the per-priority queues that the next delivery may come from.
+
+        Their first messages must be in memory before that delivery.
+        """
         highest = next(filter(len, reversed(self._in_use.values())), None)
         if highest is None:
             return ()
-        return self._levels if self._takes_turns else (highest,)
+        return self._levels if self._alternates_levels else (highest,)
 
     def _by_level(self, spans: Sequence[Span]) -> Iterator[tuple[BackingQueue, list[Span]]]:
         for level, group in groupby(spans, key=attrgetter("level")):
@@ -390,12 +441,12 @@ class PriorityQueue:
 
 
 def _is_busy(queue: BackingQueue) -> bool:
-    """Return whether a level that has nothing to write still needs attention."""
+    """Return whether a priority level has messages, cached contents, unsynced writes or a checkpoint due."""
     return bool(len(queue) or queue.unacked or queue.unsynced or queue.ram_octets or queue.checkpoint_due)
 
 
 def _parts(batch: Batch) -> Iterator[Batch]:
-    """Split a batch into one per level."""
+    """Split a batch of changes into one batch per priority level."""
     for taken, arrivals, releases in zip(*batch, strict=True):
         yield Batch((taken,), (arrivals,), (releases,))
 

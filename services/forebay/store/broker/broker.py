@@ -59,15 +59,18 @@ MQTT_STATE_QUEUE = QueueSpec("amq.mqtt.sessions", "internal-mqtt-sessions", inte
 MQTT_LOG_QUEUE = QueueSpec(MQTT_LOG, "internal-mqtt-messages", internal=True, always_persistent=True)
 INTERNAL_NAMES = DEFINITIONS_QUEUE.name, DELAYED, MQTT_STATE_QUEUE.name, MQTT_LOG, SET_ASIDE, KEPT
 SWEEP_SECONDS = 60.0
-"""Interval between removals of the records that no queue needs any more."""
+"""Interval between removals of the stored definition records that no queue needs any more."""
 CLOSE_SECONDS = 5.0
 
 
 class Broker:
-    """The core of a Store that serves clients. They act through a `Session`."""
+    """A Store's protocol-independent core, which manages its queues, exchanges, bindings and publishing.
+
+    Clients act on it through a `Session`.
+    """
 
     mqtt: MqttGateway
-    """Set by the owner of the MQTT server."""
+    """The interface to the MQTT server. The server's owner sets it."""
 
     def __init__(
         self, hub: QueueHub, lifecycle: LifecycleManager, clock: Clock, quotas: Quotas, memory: MemoryBudget
@@ -77,17 +80,17 @@ class Broker:
         self.memory = memory
         self.topology = hub.router.topology
         self.route = hub.router.route
-        """Returns the names of the queues that take a message now."""
+        """Function that routes a message, and returns the names of its destination queues."""
         self.intake = hub.intake
-        """The memory for messages that are arriving or unconfirmed."""
+        """The memory budget for published messages that are arriving or unconfirmed."""
         self.deliveries = hub.memory.deliveries
-        """The memory for messages that are being sent."""
+        """The memory budget for messages that are being sent to consumers."""
         self.hosts = {DEFAULT_HOST}
         self.loop_pass = hub.loop_pass
         self.publisher = SharedPublisher(hub, self.loop_pass)
-        """The publisher of all protocols."""
+        """The publisher that batches the messages of all protocols."""
         self.gates = defaultdict[str, PublishGate](partial(PublishGate, self.publisher, lambda: hub.blocked))
-        """By virtual host."""
+        """The flow control gate for publishers, by virtual host."""
         self.payloads = Payloads()
         self.ignored_arguments = NoticeLog("queue arguments are ignored", clock.monotonic)
         self.unrouted = NoticeLog("AMQP messages are dropped because no queue takes them", clock.monotonic)
@@ -116,7 +119,7 @@ class Broker:
         self._running: list[asyncio.Task[None]] = []
 
     async def load(self, tasks: Supervisor) -> None:
-        """Recover what clients have declared, once the hub has opened the StoreQueues."""
+        """Recover the queues and exchanges that clients have declared. The StoreQueues must be open already."""
         self._hub.letters.loading = True
         configured = list(self._hub.router.queues.values())
         await self.table.load()
@@ -156,7 +159,10 @@ class Broker:
             self.topology.add_host(name)
 
     async def close(self) -> None:
-        """Finish the changes in progress. Nobody has been answered for those that a full disk holds up."""
+        """Wait up to `CLOSE_SECONDS` for the changes in progress to finish, then cancel the background tasks.
+
+        A full disk can delay a change beyond that time, but such a change has not been confirmed to its client.
+        """
         with suppress(TimeoutError):
             async with asyncio.timeout(CLOSE_SECONDS):
                 await self.queues.close()
@@ -185,7 +191,10 @@ class Broker:
 
     # Limits
     def charge_configured_queues(self) -> None:
-        """Count the StoreQueues in the memory budget. They are never refused, but leave less for clients."""
+        """Count the queues of StoreQueue resources against the Store's memory budget.
+
+        These queues are created even if the budget is full. They leave less memory for the queues that clients declare.
+        """
         self._configured_queues.clear()
         for name, process in self._hub.router.queues.items():
             if name not in self.queues.by_name:
@@ -193,7 +202,7 @@ class Broker:
 
     @property
     def shares(self) -> MemoryShares:
-        """The present division of the memory limit."""
+        """How the Store's memory limit is currently divided among uses such as caching and deliveries."""
         return self._hub.memory.shares
 
     @property
@@ -212,16 +221,16 @@ class Broker:
 
     @property
     def max_message_bytes(self) -> int:
-        """The size of the largest message."""
+        """The maximum size in bytes of a message that the Store accepts."""
         return self._hub.max_message_bytes
 
     # Publishing and consuming
     def open_publisher(self, wake: Callable[[], None]) -> StreamPublisher:
-        """Return a publisher for a client that sends batches of its own."""
+        """Return a publisher for a gRPC stream, which sends its messages in batches."""
         return StreamPublisher(self.publisher, self._hub.publisher(wake))
 
     async def last_number(self, publisher: str) -> int | None:
-        """Return the highest number that a queue has durably accepted from a publisher, or None."""
+        """Return the highest sequence number that a queue has durably accepted from a named publisher, or None."""
         self.publisher.flush()
         return await self._hub.last_number(publisher)
 
@@ -238,15 +247,19 @@ class Broker:
         return self._hub.queue(name)
 
     async def resend(self, name: str, source: str, count: int) -> pb.ResendResponse:
-        """Resend leading letters of a queue in `set_aside`: those of the queue `source` or, if that is empty, all."""
+        """Resend up to `count` dead letters from `name`, a queue of dead letters that no target accepted.
+
+        Only the first `count` dead letters in the queue are examined. If `source` is not empty, only those of them that
+        came from that queue are resent.
+        """
         return await self._hub.resend(self.set_aside.by_name[name], source, count)
 
     def subscription(self, queue: Queue, consumer: ConsumerFactory, receiver: Receiver) -> Subscription:
-        """Return a subscription that has not started yet."""
+        """Create a subscription that pushes a queue's messages to `receiver`. The caller must start it."""
         return Subscription(queue, consumer, receiver, self.deliveries, self.loop_pass)
 
     def shared_limits(self, owner: GroupOwner) -> SharedLimits:
-        """Create the limits of shared subscriptions."""
+        """Create the object that limits the queue lengths of MQTT shared subscriptions."""
         return SharedLimits(owner, self.queues, self.mqtt_state, self._hub.listeners)
 
     # Inspection
@@ -255,7 +268,10 @@ class Broker:
         return self._hub.snapshot()
 
     def with_declaration(self, status: pb.QueueStatus) -> pb.QueueStatus:
-        """Complete the status of a queue."""
+        """Add a client's declaration of a queue to the queue's status, and return the status.
+
+        For a StoreQueue that a policy or a default applies to, add its effective settings instead.
+        """
         if declared := self.queues.by_name.get(status.name):
             status.declaration.CopyFrom(declared.declaration)
         elif (process := self._hub.router.queues.get(status.name)) and process.spec.inherits:
@@ -273,15 +289,15 @@ class Broker:
     def list_queues(
         self, principal: Principal, uids: frozenset[str] = frozenset()
     ) -> "Listing[QueueProcess, pb.QueueStatus]":
-        """Return the queues on which a principal has any permission, by name. Any `uids` select among them."""
+        """Return the queues that a principal may see, ordered by name. If `uids` is not empty, return only those."""
         selected = (
-            each for each in self._hub.served() if not uids or (each.spec.resource_uid or each.spec.uid) in uids
+            queue for queue in self._hub.served() if not uids or (queue.spec.resource_uid or queue.spec.uid) in uids
         )
-        visible = (each for each in selected if _is_listed(each.spec, principal))
-        return Listing(visible, lambda each: (each.spec.name,), lambda each: self.with_declaration(each.status()))
+        visible = (queue for queue in selected if _is_listed(queue.spec, principal))
+        return Listing(visible, lambda queue: (queue.spec.name,), lambda queue: self.with_declaration(queue.status()))
 
     def list_exchanges(self, principal: Principal) -> Listing[str, pb.Exchange]:
-        """Like `list_queues`."""
+        """Return the exchanges that a principal may see, ordered by name."""
         return Listing(
             filter(principal.may_see, self.topology.exchanges), lambda name: (name,), self._describe_exchange
         )
@@ -296,8 +312,8 @@ class Broker:
     def list_bindings(self, principal: Principal, queue: str = "") -> "Listing[Binding, pb.Binding]":
         """Return the bindings whose destination a principal may see, or only those of one queue."""
         found: Iterable[Binding] = self.topology.bindings_to(queue) if queue else self.topology.bindings
-        visible = (each for each in found if principal.may_see(each.destination))
-        return Listing(visible, lambda each: each, self._describe_binding)
+        visible = (binding for binding in found if principal.may_see(binding.destination))
+        return Listing(visible, lambda binding: binding, self._describe_binding)
 
     def _describe_binding(self, binding: "Binding") -> pb.Binding:
         return pb.Binding(
@@ -311,7 +327,10 @@ class Broker:
         )
 
     def collect(self) -> Iterator[Metric]:
-        """Yield the metrics of declarations."""
+        """Yield metrics of the queues, exchanges and bindings that clients have declared.
+
+        One more metric counts the messages that were erased with their queues.
+        """
         declared = GaugeMetricFamily("forebay_store_declarations", "Objects that clients declared.", labels=["kind"])
         declared.add_metric(["queue"], len(self.queues.by_name))
         declared.add_metric(["exchange"], len(self.exchanges.declared))

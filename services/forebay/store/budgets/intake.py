@@ -1,4 +1,7 @@
-"""Paces the reading of all Publish streams, so that requests in transit and unconfirmed messages fit in memory."""
+"""Limits how fast the Store reads from Publish streams, so that published messages fit in memory.
+
+The limit covers the requests that are being received, and the messages that are not confirmed yet.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Hashable
@@ -7,29 +10,44 @@ from typing import TypeVar
 from forebay.runtime.transfer_budget import TransferBudget
 
 SMALL_BYTES = 64 << 10
-"""Requests below this size fit in gRPC's receive window, so reading them needs no reservation."""
+"""Request size in bytes below which no memory is reserved, because the request fits in gRPC's receive window."""
 FIRST_REQUEST_BYTES = 16 << 20
-"""Size assumed for the first messages of a stream, unless the largest message is smaller."""
+"""Bytes to reserve for the first request of a Publish stream, whose size is not known in advance.
+
+If the maximum message size is smaller, that size is reserved instead.
+"""
 USUAL_LARGE_BYTES = 1 << 20
-"""Under pressure, each stream that may be receiving a large request needs room for at least this size."""
+"""Assumed size in bytes of a large publish request that is still being received.
+
+Under memory pressure, it is used to decide whether to abort the streams that may be receiving one.
+"""
 OPENING_LAPSE, OPENING_WAITERS = 0.2, 8
-"""New streams are often idle. So their reservations lapse sooner, by this factor unless large requests are arriving,
-and in proportion when more than this many wait."""
+"""Two values that shorten how long a new Publish stream keeps its memory reservation while it sends nothing.
+
+New streams are often idle. Their reservation's lifetime is multiplied by `OPENING_LAPSE`, unless large requests have
+arrived recently. When more than `OPENING_WAITERS` new streams wait for memory, the lifetime is also capped in inverse
+proportion to their number.
+"""
 ENDING_SECONDS = 0.01
-"""Time for streams that were ended to stop receiving."""
+"""Seconds to wait for aborted streams to stop receiving."""
 DECAY = 0.99
-"""Factor by which the recorded size of the largest recent request falls with each request."""
+"""Decay factor for the estimate of how large recent Publish requests have been.
+
+With each request, the estimate is multiplied by this factor, or raised to the request's size if that is larger.
+"""
 
 T = TypeVar("T")
 
 
 class Intake:
-    """The budget of a store's publishers, in bytes.
+    """The memory budget, in bytes, for published messages that are being received or are unconfirmed.
 
-    gRPC receives a whole request as soon as it is asked for one, and its size is not known before. So a stream reserves
-    the size of its previous request. New streams have a budget of their own, so that idle ones do not delay the
-    others, and reserve the size of a large message. Most of their requests are small, so that budget grows into the
-    memory that the process is not using.
+    When the Store reads from a stream, gRPC receives a whole request, whose size is not known in advance. So before it
+    reads, a stream reserves as much memory as its previous request took.
+
+    A new stream has no previous request, and reserves the size of a large message. These reservations come from a
+    second budget, so that idle new streams do not delay the established ones. Most first requests turn out to be small,
+    so the second budget may grow to include the process's spare memory.
     """
 
     def __init__(
@@ -39,14 +57,18 @@ class Intake:
         fits: Callable[[int], bool] = lambda _: True,
         spare: Callable[[], int] = lambda: 0,
     ) -> None:
-        """`fits` returns whether the process has memory for receiving that many more bytes.
+        """Create the budget with a size of `limit` bytes, for messages of up to `largest` bytes.
 
-        `spare` returns how many it can receive, with their copies, before it would even come under pressure.
+        `fits` returns whether the process has memory to receive a given number of further bytes. `spare` returns how
+        many bytes it can receive, with their copies, before it comes under memory pressure.
         """
         self.exhausted = limit <= 0
-        """Whether unconfirmed messages use the whole budget, or it is paused."""
+        """Whether the memory budget for incoming messages is used up by unconfirmed ones.
+
+        It is also true while reading from publishers is paused.
+        """
         self.resume_listeners: list[Callable[[], None]] = []
-        """Called at the end of each pause."""
+        """Callbacks to call when reading from publishers resumes after `pause`."""
         self._configured_limit = self._limit = limit
         self._paused = False
         self._fits = fits
@@ -57,17 +79,26 @@ class Intake:
         self._recent = 0.0
         self._reading: dict[Hashable, Callable[[], None]] = {}
         self._large: set[Hashable] = set()
-        """The reading streams whose request may be large."""
+        """The Publish streams whose next request is being awaited and may be large.
+
+        They are aborted if memory runs short.
+        """
         self._parked: dict[Hashable, Callable[[], None]] = {}
 
     def configure(self, limit: int, largest: int) -> None:
-        """Set the budget and the size of the largest message. With a budget of 0, no stream reads."""
+        """Set the memory budget for incoming messages, and the maximum message size, both in bytes.
+
+        With a `limit` of 0, no Publish stream reads requests.
+        """
         self._configured_limit = limit
         self._largest = largest
         self._apply_limit()
 
     def pause(self, seconds: float) -> None:
-        """Let nothing in for some time. A pause is never extended, so that everybody gets a turn between two."""
+        """Stop reading requests from all publishers for `seconds`.
+
+        A pause in progress is never extended, so that publishers get a turn between two pauses.
+        """
         if not self._paused:
             self._paused = True
             self._apply_limit()
@@ -89,7 +120,10 @@ class Intake:
         self._openings.limit = max(self._limit, self._spare()) if is_calm else self._limit
 
     def pin(self, size: int) -> None:
-        """Count bytes that have been read and are not yet confirmed. A negative size returns them."""
+        """Charge the budget for `size` bytes of messages that are received but not yet confirmed.
+
+        A negative size frees them again.
+        """
         self._budget.pin(size)
         self._openings.pin(size)
         was_exhausted, self.exhausted = self.exhausted, self._budget.pinned >= self._limit
@@ -98,13 +132,16 @@ class Intake:
 
     @property
     def pinned(self) -> int:
-        """The bytes that have been read and are not yet confirmed."""
+        """The bytes of messages that were received from publishers and are not confirmed yet."""
         return self._budget.pinned
 
     async def read(
         self, requests: AsyncIterator[T], size_of: Callable[[T], int], previous: int | None, end: Callable[[], None]
     ) -> T | None:
-        """Return the next request of a gRPC stream when it is its turn, or None at the end. See `begin_read`."""
+        """Wait until the memory budget allows it, then read and return the next request of a gRPC stream.
+
+        Return None at the end of the stream. See `begin_read` for `previous` and `end`.
+        """
         stream = object()
         request = None
         try:
@@ -118,7 +155,11 @@ class Intake:
         return request
 
     async def begin_read(self, stream: Hashable, previous: int | None, end: Callable[[], None]) -> None:
-        """Wait until a stream may read. `previous` is the size of its last request, and `end` ends the stream."""
+        """Wait until the memory budget allows a Publish stream to receive its next request.
+
+        `previous` is the size of the stream's last request, if any. `end` is called to abort the stream if memory runs
+        short.
+        """
         openings = self._openings
         if not previous:
             self._size_openings()
@@ -132,19 +173,26 @@ class Intake:
             self._large.add(stream)
 
     def try_reserve(self, reader: Hashable, size: int) -> bool:
-        """Reserve a known size until `end_read`, if that needs no wait."""
+        """Reserve `size` bytes for `reader` if the budget is available now, and return whether it was.
+
+        `end_read` frees the reservation.
+        """
         if available := self._budget.available:
             self._budget.hold(reader, size)
         return available
 
     async def reserve(self, reader: Hashable, size: int) -> None:
-        """Like `try_reserve`, but wait."""
+        """Wait until any of the memory budget is left, and reserve `size` bytes for receiving a publish request.
+
+        `end_read` frees the reservation of `reader`.
+        """
         await self._budget.acquire(reader, size)
 
     def end_read(self, stream: Hashable, size: int) -> bool:
-        """Note that a stream has read a request of this size, or has stopped reading.
+        """Release the memory that a Publish stream reserved to read a request, which had `size` bytes.
 
-        Returns whether other streams were ended for lack of memory.
+        If the request was large, and memory would not suffice for more like it, abort the other streams that may be
+        receiving one. Return whether that happened.
         """
         self._reading.pop(stream, None)
         self._large.discard(stream)
@@ -153,9 +201,9 @@ class Intake:
         self._recent = max(self._recent * DECAY, size)
         if size >= SMALL_BYTES:
             self._size_openings()
-        return size >= SMALL_BYTES and self._end_large_unless_they_fit(size)
+        return size >= SMALL_BYTES and self._abort_large_reads_if_short(size)
 
-    def _end_large_unless_they_fit(self, size: int) -> bool:
+    def _abort_large_reads_if_short(self, size: int) -> bool:
         # Streams that seemed idle can all start to send at once, faster than the periodic check would notice.
         if not self._large or self._fits(size * len(self._large)):
             return False
@@ -165,7 +213,10 @@ class Intake:
         return True
 
     async def _wait_for_ended(self, size: int) -> None:
-        """Let the streams that `end_read` has ended stop, or they keep receiving while this request is routed."""
+        """Wait briefly for the Publish streams that were aborted for lack of memory to stop receiving.
+
+        Otherwise they would keep using more memory while the current request, of `size` bytes, is being routed.
+        """
         self.pin(size)
         try:
             await asyncio.sleep(ENDING_SECONDS)
@@ -173,20 +224,22 @@ class Intake:
             self.pin(-size)
 
     def park(self, stream: Hashable, size: int, end: Callable[[], None]) -> None:
-        """Count a request that has to wait, as during an alarm."""
+        """Charge the budget for a received request that has to wait, as during an alarm. `end` aborts its stream."""
         self.pin(size)
         if size >= SMALL_BYTES:
             self._parked[stream] = end
 
     def unpark(self, stream: Hashable, size: int) -> None:
-        """Undo `park`."""
+        """Free the memory that `park` charged to the budget while a received request had to wait."""
         self.pin(-size)
         self._parked.pop(stream, None)
 
     def shed(self, *, reading: bool) -> None:
-        """End the streams that hold a large waiting request, and those that wait for one that might not fit.
+        """Free memory by aborting Publish streams.
 
-        With `reading`, end all streams that may be receiving a request.
+        This aborts the streams whose large request has been received but must wait, for example during an alarm. It
+        also aborts those that may be receiving a large request, if memory would not suffice for them. With `reading`,
+        it aborts every stream that has a read in progress.
         """
         ends, self._parked = list(self._parked.values()), {}
         if reading and self._reading:
@@ -195,4 +248,4 @@ class Intake:
             self._recent = self._largest
         for end in ends:
             end()
-        self._end_large_unless_they_fit(USUAL_LARGE_BYTES)
+        self._abort_large_reads_if_short(USUAL_LARGE_BYTES)

@@ -1,7 +1,12 @@
-"""The one budget for everything that a Store cannot page out, and the rule for who may add to it. No I/O.
+"""Tracks the memory for all state that a Store cannot page out, and decides who may add more. No I/O.
 
-It has two measures of room. `free` decides who may add, and weighs each kind. `below_ceiling` counts real bytes, and
-ends the guarantees that reach beyond the budget. `MemoryShares.within` says what gives way as the budget fills.
+Such state includes queues, connections and sessions. `MemoryBudget` measures the remaining room in two ways:
+
+- `free` decides whether a client may add state. It multiplies the bytes of each kind of state by a weight.
+- `below_ceiling` counts unweighted bytes against a hard limit. It caps the guaranteed minimums, which are granted even
+  when the budget is full.
+
+As the budget fills, `MemoryShares.within` shrinks the Store's other memory limits, such as that of the cache.
 """
 
 from collections import Counter
@@ -14,15 +19,19 @@ from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.budgets.quotas import RESERVED_SHARE, Quota, Reserves, Tenants
 
 ALLOWANCE_BYTES = 64 << 10
-"""The least that `ALLOWANCE_SHARE` gives a user."""
+"""Minimum bytes that each user may hold of each kind of state, such as queues or connections; see `ALLOWANCE_SHARE`."""
 OWNER_BYTES = 250
-"""Memory for counting what one owner holds."""
+"""Bytes of overhead for tracking the memory use of one login."""
 
 
 class Owner(NamedTuple):
-    """A login. The user is empty for clients that have none, and for retained messages from other protocols.
+    """The virtual host, user and device that memory is charged to.
 
-    The host is empty for a connection whose login this pod does not see, such as one that it relays.
+    `user` is empty for clients without a user, and for retained MQTT messages that were published over another
+    protocol.
+
+    `host` is empty if this pod does not see the connection's login, for example because it only relays the connection
+    to the primary.
     """
 
     host: str
@@ -38,9 +47,12 @@ class MemoryBudget:
         self.shares = shares
         self.kinds: list[MemoryQuota] = []
         self.other_uses: list[Callable[[], int]] = []
-        """Each returns bytes that count against the budget, but that no login is charged for."""
+        """Functions that return bytes which count against the budget, but are not charged to any login."""
         self.overdraft: Callable[[float], float] = lambda _: 0
-        """Returns how much of `used` a kind that can shrink holds beyond the budget."""
+        """Function that takes the bytes in use, and returns how many of them may exceed the budget.
+
+        The excess is allowed for data that can be dropped again, such as undelivered MQTT messages.
+        """
 
     @property
     def size(self) -> int:
@@ -49,7 +61,11 @@ class MemoryBudget:
 
     @property
     def used(self) -> float:
-        """The weighted bytes of all kinds and other uses."""
+        """The bytes of the budget that are in use.
+
+        This adds up the bytes of each `MemoryQuota`, multiplied by that quota's weight, and the results of
+        `other_uses`.
+        """
         used = 0.0
         for use in self.other_uses:
             used += use()
@@ -60,23 +76,38 @@ class MemoryBudget:
 
     @property
     def free(self) -> int:
-        """The bytes that nothing uses, apart from the overdraft. It is negative in a Store above its budget."""
+        """The unused bytes of the memory budget; negative if the budget is exceeded.
+
+        The undelivered messages of MQTT sessions may exceed the budget by a limited amount, which does not count as
+        used.
+        """
         used = self.used
         return self.size - int(used - self.overdraft(used))
 
     @property
     def below_ceiling(self) -> float:
-        """The bytes that remain below `CEILING` if all reserves are used. Weights do not apply: this is real memory."""
+        """The bytes that remain below the hard limit, which is `CEILING` times the budget.
+
+        Memory that is reserved for a virtual host counts as used. Unlike `free`, this counts actual bytes, and does not
+        multiply them by each quota's weight.
+        """
         used = sum(use() for use in self.other_uses) + sum(kind.total_cost for kind in self.kinds)
         return self.size * CEILING - used - sum(self.unused_reserves(self.kinds).values())
 
     def reserves(self, weight: float = 1) -> Reserves:
-        """Return the present division of the budget, in units of `weight` bytes. A reserve is for all kinds."""
+        """Return the free part of the budget, and how much of the part reserved for each virtual host is unused.
+
+        All amounts are bytes divided by `weight`. A virtual host has one reserve for all its state, such as queues and
+        connections.
+        """
         unused = self.unused_reserves(self.kinds)
         return Reserves(int(self.free / weight), {host: int(left / weight) for host, left in unused.items()})
 
     def unused_reserves(self, kinds: Iterable["MemoryQuota"]) -> dict[str, float]:
-        """Return the bytes that these kinds leave of each virtual host's reserve."""
+        """Return, by virtual host, how many bytes of the memory reserved for it are unused.
+
+        Only the memory that the quotas in `kinds` track counts as used.
+        """
         hosts = self.tenants.with_users
         unused = dict.fromkeys(hosts, self.size * RESERVED_SHARE / max(1, len(hosts)))
         for kind in kinds:
@@ -87,13 +118,17 @@ class MemoryBudget:
 
 
 class MemoryQuota(Quota):
-    """One kind of state in the budget. Its amounts are bytes, each of which counts `weight` times in the budget.
+    """Tracks how much of the Store's memory budget one kind of state, such as connections, uses.
 
-    State that a login owns uses `check` and `charge`. State that a virtual host owns uses `refusal` and `add`.
+    Amounts are in bytes, and are multiplied by `weight` when they are charged to the budget.
+
+    For state that belongs to a login, call `check` to see whether more is allowed, and `charge` to record it. For state
+    that belongs to a virtual host, call `refusal` and `add` instead.
 
     Args:
-        guaranteed: The part of the budget that this kind may have, however much the others hold, up to `CEILING`.
-        is_trimmed: Whether this kind loses data when the budget runs out.
+        guaranteed: The fraction of the budget that this kind of state may use even if other kinds have filled the
+            budget, as long as the total stays below `CEILING`.
+        is_trimmed: Whether data of this kind is dropped when the budget runs out.
     """
 
     def __init__(
@@ -120,41 +155,59 @@ class MemoryQuota(Quota):
 
     @property
     def free(self) -> int:
-        """What nothing uses of the budget. It can be negative."""
+        """How many more bytes of this quota's kind of state fit in the memory budget.
+
+        That is the budget's free bytes divided by this quota's `weight`. It can be negative.
+        """
         return int(self._memory.free / self.weight())
 
     @property
     def margin(self) -> int:
-        """See `MARGIN_SHARE`."""
+        """The bytes of the memory budget that a heavy user of memory must leave free for other clients.
+
+        See `MARGIN_SHARE`.
+        """
         return int(self.budget() * MARGIN_SHARE)
 
     def is_ample(self, cost: int) -> bool:
-        """Return whether this much reaches neither the reserves nor what anybody must leave free."""
+        """Return whether the memory budget would still have plenty of room after `cost` more bytes.
+
+        Plenty means enough for the shares that are reserved for virtual hosts, and for the margins that heavy users
+        must leave free.
+        """
         return self.free - cost >= self.budget() * (RESERVED_SHARE + 2 * MARGIN_SHARE + HYSTERESIS)
 
     def clear(self) -> None:
-        """See `Quota`."""
+        """Reset the recorded usage to zero, before it is counted again."""
         self._by_login.clear()
         self._by_user.clear()
         super().clear()
 
     def reserves(self) -> Reserves:
-        """See `Quota`."""
+        """Return the free part of the memory budget, and the unused part of what is reserved for each virtual host."""
         return self._memory.reserves(self.weight())
 
     def capacity(self, host: str, reserves: Reserves) -> int:
-        """See `Quota`. The estimate is for a login that holds much."""
+        """Estimate the total number of items, such as connections, that a virtual host could have now.
+
+        The estimate is cautious. It assumes a login that uses so much memory that it must leave a margin free for
+        others.
+        """
         held = max(self.costs[host], self.margin)
         return self.counts[host] + self._available(host, held, held, reserves) // self.item_cost
 
     def most_available(self) -> int:
-        """Return an upper bound on what anybody may still take."""
+        """Return an upper bound on the bytes that any login may still allocate."""
         if self.is_ample(0):
             return self.free
         return max(self.free, self.reserves().total_unused, self._unused_guarantee(), self._allowance())
 
     def charge(self, owner: Owner, count: int, cost: int) -> Owner:
-        """Like `add`, for a login. Returns an equal owner, which all of its items can refer to."""
+        """Charge a login for `count` items that take `cost` bytes. Negative numbers release them.
+
+        Returns the `Owner` instance that the quota keeps for this login. The login's items can all refer to it, instead
+        of keeping equal copies.
+        """
         owner, before = self._by_login.get(owner) or (owner, 0)
         if after := before + cost:
             self._by_login[owner] = owner, after
@@ -165,13 +218,13 @@ class MemoryQuota(Quota):
         return owner
 
     def check(self, owner: Owner, count: int, cost: int) -> str:
-        """Like `login_problem`, and count it."""
+        """Return why a login may not allocate more, and count that refusal; empty if it may."""
         if problem := self.login_problem(owner, count, cost):
             self.refusals[owner.host] += 1
         return problem
 
     def login_problem(self, owner: Owner, count: int, cost: int) -> str:
-        """Return why a login may not take more, with the remedy; empty if it may."""
+        """Return why a login may not allocate more, with the remedy; empty if it may."""
         if problem := self.limit_problem(owner.host, count):
             return problem
         _, held = self._by_login.get(owner) or (owner, 0)
@@ -181,7 +234,10 @@ class MemoryQuota(Quota):
         return self._describe(owner.host, f"the login {login!r}" if login else "clients without a login", held)
 
     def problem(self, host: str, count: int, cost: int) -> str:
-        """See `Quota`."""
+        """Return why a virtual host may not add `count` items that take `cost` bytes, or "" if it may.
+
+        The text also tells the user how to fix the problem.
+        """
         if problem := self.limit_problem(host, count):
             return problem
         held = self.costs[host]
@@ -191,17 +247,24 @@ class MemoryQuota(Quota):
         return cost <= 0 or self.is_ample(cost) or cost <= self._available(host, by_login, by_user, self.reserves())
 
     def _available(self, host: str, by_login: int, by_user: int, reserves: Reserves) -> int:
-        """Return what a login may still take, given what it and its user hold of this kind."""
+        """Return how many more bytes a login may allocate in this quota.
+
+        `by_login` is the bytes that the login already uses, and `by_user` is the bytes of all logins of its user.
+        """
         room = reserves.room(host) if host else self.free
-        left_free = min(by_login, self.margin) + min(by_user, self.margin) + self._left_for_trimmed(by_user)
+        left_free = min(by_login, self.margin) + min(by_user, self.margin) + self._room_for_smaller_state(by_user)
         always = max(0, reserves.unused(host), self._unused_guarantee(), self._allowance() - by_user)
         return int(max(always, room - left_free))
 
     def _allowance(self) -> int:
         return max(ALLOWANCE_BYTES, int(self.budget() * ALLOWANCE_SHARE / max(1, self._memory.tenants.users)))
 
-    def _left_for_trimmed(self, held: int) -> float:
-        """Return the room that smaller backlogs need to recover. Whoever took it would have them trimmed again."""
+    def _room_for_smaller_state(self, held: int) -> float:
+        """Return the bytes that a user of `held` bytes must leave free for state that loses data under pressure.
+
+        An example is undelivered MQTT messages. After some were dropped, they need free room before they may grow
+        again. Only state that takes less memory than the user is given such room.
+        """
         sizes = (kind.total_cost * kind.weight() / self.weight() for kind in self._memory.kinds if kind.is_trimmed)
         return sum(2 * HYSTERESIS * size for size in sizes if size < held)
 

@@ -1,4 +1,7 @@
-"""The consumer behind a Consume stream: applies settlements and builds Consume responses."""
+"""Connects a gRPC Consume stream to its queue.
+
+It applies the client's acknowledgements, rejections and requeues, and builds the responses.
+"""
 
 import asyncio
 import time
@@ -23,7 +26,10 @@ AUTO_PREFETCH = 100
 """The default prefetch of a consumer that does not manage credit."""
 AUTO_CREDIT = 1 << 62
 EARLY_BYTES = 8 << 10
-"""Size of the deliveries that a stream may hold outside the memory budget."""
+"""Maximum bytes of deliveries in a Consume stream's send buffer for small batches.
+
+That buffer is not charged to the memory budget.
+"""
 NO_CREDIT = "the consumer has no credit, so it gets nothing: set start.auto_credit, or grant credit in a request"
 NO_CREDIT_SECONDS = 10.0
 """Time after which a consumer that has never had credit is logged."""
@@ -34,7 +40,7 @@ _DISPOSITIONS = {pb.DISPOSITION_ACK, pb.DISPOSITION_REQUEUE, pb.DISPOSITION_REJE
 
 
 class StreamConsumer:
-    """A `ConsumerSession` attached to one queue process."""
+    """The consumer of one gRPC Consume stream, attached to one queue. It implements `ConsumerSession`."""
 
     def __init__(
         self,
@@ -46,17 +52,22 @@ class StreamConsumer:
         *,
         connection: str = "",
     ) -> None:
-        """Attach to the queue, or raise like `Queue.attach`. A batch holds `budget` until it has been sent.
+        """Attach a new consumer to the queue. Raises like `Queue.attach`.
 
-        `connection` is the client's address. `peer` may be the name in a certificate, which several pods can share.
+        Each batch of deliveries is charged to the memory `budget` until it has been sent. `connection` is the client's
+        network address. `peer` is its display name, which may come from a certificate that several pods share.
         """
         self._budget = budget
         self._queue = queue
         self._wake_stream = wake
         self._must_ask = True
-        """Whether the queue may not know that the consumer is waiting for a batch."""
+        """Whether the consumer still has to tell the queue that it is ready for another batch of deliveries."""
         self._early: list[Run] = []
-        """Small deliveries that precede the consumer's `batch`. They leave it in line for the next ones."""
+        """The send buffer: small batches of deliveries that the queue has handed over, and that are not sent yet.
+
+        They are sent before the consumer's current `batch`. The queue can assign more messages to the consumer while
+        they wait.
+        """
         self._early_first = 0
         self._early_bytes = 0
         self._credit_is_implied = _implies_auto_credit(start)
@@ -103,7 +114,10 @@ class StreamConsumer:
         self._wake_stream()
 
     def _send_now(self, size_bytes: int) -> bool:
-        """See `Consumer.send_now`."""
+        """Move the consumer's new batch to the stream's send buffer, and return whether it fit.
+
+        The buffer holds at most `EARLY_BYTES`. See `Consumer.send_now`.
+        """
         consumer = self._consumer
         count = consumer.outstanding.next - consumer.batch_first
         early_bytes = self._early_bytes + size_bytes + ENVELOPE_BYTES * count
@@ -124,11 +138,11 @@ class StreamConsumer:
 
     @property
     def failure(self) -> ServiceError | None:
-        """See `ConsumerSession`."""
+        """The error that ended the session, e.g. because its queue crashed or was removed."""
         return None if self._consumer.is_batch_pending else self._consumer.failure
 
     def allow(self, credit: int, credit_bytes: int = 0) -> None:
-        """See `ConsumerSession`."""
+        """Grant credit for more deliveries."""
         consumer = self._consumer
         was_limited = consumer.credit <= 0 or consumer.credit_bytes <= 0 or self._credit_is_implied
         if credit and self._credit_is_implied:
@@ -144,20 +158,20 @@ class StreamConsumer:
             consumer.wake()
 
     def stop_deliveries(self) -> None:
-        """See `ConsumerSession`."""
+        """Stop giving the consumer new messages. It may still acknowledge, reject or requeue those that it has."""
         self._credit_is_implied = False
         self._consumer.prefetch = 0
 
     def settle(self, settlements: Sequence[pb.Settlement]) -> None:
-        """See `ConsumerSession`."""
+        """Apply settlements. See `ConsumerSession`."""
         if self._consumer.failure:
             return
         index = 0
 
         def checked() -> Iterator[Settlement]:
             nonlocal index
-            for index, each in enumerate(settlements):
-                yield self._check(index, each)
+            for index, item in enumerate(settlements):
+                yield self._check(index, item)
 
         try:
             self._queue.settle(self._consumer, checked())
@@ -167,24 +181,27 @@ class StreamConsumer:
             pass  # The stream reports this through `failure`.
 
     def flush(self) -> None:
-        """See `ConsumerSession`."""
+        """Ask the queue to tell the client once its acknowledgements so far are durable.
+
+        This works even if the client has turned off automatic reports of durable acknowledgements.
+        """
         if not self._consumer.failure:
             with suppress(UnavailableError):  # The stream reports this through `failure`.
                 self._queue.report_acknowledgements(self._consumer)
 
-    def _check(self, index: int, each: pb.Settlement) -> Settlement:
-        if each.disposition not in _DISPOSITIONS:
+    def _check(self, index: int, item: pb.Settlement) -> Settlement:
+        if item.disposition not in _DISPOSITIONS:
             raise _invalid_settlement(index, "disposition", "is missing: set it to ack, requeue or reject")
-        if each.delay_ms > (MAX_DELAY_MS if each.disposition == pb.DISPOSITION_REQUEUE else 0):
+        if item.delay_ms > (MAX_DELAY_MS if item.disposition == pb.DISPOSITION_REQUEUE else 0):
             raise _invalid_settlement(
-                index, "delay_ms", f"is {each.delay_ms}: use at most 10 years, and only to requeue"
+                index, "delay_ms", f"is {item.delay_ms}: use at most 10 years, and only to requeue"
             )
-        if each.count > self._consumer.outstanding.count:
-            raise UnknownDeliveryError(each.first, each.count)
-        return range(each.first, each.first + each.count), each.disposition, each.delay_ms, each.already_counted
+        if item.count > self._consumer.outstanding.count:
+            raise UnknownDeliveryError(item.first, item.count)
+        return range(item.first, item.first + item.count), item.disposition, item.delay_ms, item.already_counted
 
     def take(self) -> bytes | None:
-        """See `ConsumerSession`."""
+        """Return the next serialized response: deliveries, durable settlements, or a change of `active`."""
         consumer = self._consumer
         if self._must_ask and not (consumer.batch or self._early):
             self._ask()
@@ -205,7 +222,10 @@ class StreamConsumer:
         return delivered or None
 
     def _status_response(self) -> pb.ConsumeResponse:
-        """Build the part of a response that is not deliveries."""
+        """Build a Consume response with the pending status updates, but no messages.
+
+        Examples are acknowledgements that have become durable, and a change of the active consumer.
+        """
         consumer, response = self._consumer, pb.ConsumeResponse()
         response.notice, self._notice = self._notice, ""
         if consumer.job_report is not None:
@@ -226,14 +246,17 @@ class StreamConsumer:
         return response
 
     def _ask(self) -> None:
-        """Line up for the next batch. Later small ones are taken from within the queue's call."""
+        """Tell the queue that the consumer is ready for another batch of deliveries.
+
+        Unless the consumer uses `no_ack`, the queue may afterwards put small batches directly into the send buffer.
+        """
         consumer = self._consumer
         self._must_ask = False
         self._budget.release(consumer)
         if not consumer.left:
             consumer.immediate = False
             self._queue.want(consumer)
-            consumer.immediate = not consumer.no_ack  # Those wait until their removal is durable.
+            consumer.immediate = not consumer.no_ack  # With `no_ack`, deliveries wait until their removal is durable.
 
     def _deliver_early(self) -> bytes:
         runs, self._early = self._early, []
@@ -249,7 +272,7 @@ class StreamConsumer:
             return b""
 
     def leave(self, last_seen: int | None = None) -> None:
-        """See `ConsumerSession`."""
+        """Stop deliveries and requeue the outstanding ones. See `ConsumerSession`."""
         if not self._consumer.left:
             if self._early:  # As a part of the unsent batch, they return to the queue uncounted.
                 self._consumer.batch[:0] = self._early
@@ -262,7 +285,7 @@ class StreamConsumer:
 
     @property
     def idle(self) -> bool:
-        """See `ConsumerSession`."""
+        """Whether the consumer has left and all its settlements are durable and reported."""
         consumer = self._consumer
         if consumer.no_ack and consumer.batch:
             return False
@@ -271,7 +294,7 @@ class StreamConsumer:
         )
 
     def close(self) -> None:
-        """See `ConsumerSession`."""
+        """Release the session after its stream has ended, calling `leave` if necessary."""
         self.leave()
         self._budget.release(self._consumer)
         self._consumer.disconnect()
@@ -280,7 +303,11 @@ class StreamConsumer:
 
 
 def _implies_auto_credit(start: pb.ConsumeStart) -> bool:
-    """Return whether a start has no limit of its own. With `no_ack`, a message that nobody asked for could be lost."""
+    """Return whether to grant a consumer delivery credit automatically, although it did not ask for that.
+
+    This is done if its start request sets neither a prefetch limit nor credit. It is not done for a `no_ack` consumer,
+    which could lose a message that it had not asked for.
+    """
     has_limit = start.prefetch or start.unlimited_prefetch or start.credit or start.HasField("credit_bytes")
     return not (has_limit or start.no_ack or start.auto_credit)
 

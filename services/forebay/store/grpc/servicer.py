@@ -71,7 +71,11 @@ class StoreServicer(GeneratedServicer):
         losses: Callable[[], Sequence[Loss]],
         comparisons: Callable[[], Sequence[pb.MirrorComparison]] = tuple,
     ) -> None:
-        """`broker` and `mqtt` raise `UnavailableError` unless this pod serves. `members` lists the in-sync replicas."""
+        """Create the servicer.
+
+        `broker` and `mqtt` raise `UnavailableError` unless this pod serves clients. `members` lists the in-sync
+        replicas.
+        """
         self._broker = broker
         self._mqtt = mqtt
         self._principal = principal
@@ -156,7 +160,7 @@ class StoreServicer(GeneratedServicer):
                         del response  # An idle stream must not keep its last response in memory.
 
     async def GetPublisher(self, request: pb.GetPublisherRequest, context: Context) -> pb.GetPublisherResponse:
-        """Return the last number of a named publisher."""
+        """Return the highest sequence number that the Store has accepted from a named publisher."""
         if not request.publisher:
             raise invalid_field("publisher", "is empty: only named publishers are remembered")
         check_name("publisher", request.publisher)
@@ -180,7 +184,7 @@ class StoreServicer(GeneratedServicer):
         return pb.PurgeResponse(removed=await session.purge(session.inspect(request.queue)))
 
     async def Resend(self, request: pb.ResendRequest, context: Context) -> pb.ResendResponse:
-        """Resend dead letters that were set aside."""
+        """Resend dead letters that were kept because no target had accepted them."""
         count = checked_count("count", request.count, MAX_COUNT)
         return await self._session(context).resend(request.queue, request.source_queue, count)
 
@@ -209,7 +213,7 @@ class StoreServicer(GeneratedServicer):
         return status
 
     async def ClaimQueue(self, request: pb.ClaimQueueRequest, context: Context) -> pb.ClaimQueueResponse:
-        """Claim a queue for a reader."""
+        """Give a reader the sole right to consume a queue. Others can still read it without removing messages."""
         if not request.owner:
             raise invalid_field("owner", "is empty: name the reader that claims the queue")
         check_name("owner", request.owner)
@@ -218,23 +222,26 @@ class StoreServicer(GeneratedServicer):
         return pb.ClaimQueueResponse(token=token)
 
     async def ReleaseQueue(self, request: pb.ReleaseQueueRequest, context: Context) -> pb.ReleaseQueueResponse:
-        """End the claim on a queue."""
+        """End a reader's exclusive claim on a queue."""
         session = self._session(context)
         if owner := await session.claimable(request.queue).release():
             session.record("claim released", queue=request.queue, owner=owner)
         return pb.ReleaseQueueResponse(owner=owner)
 
     async def GetPositions(self, request: pb.GetPositionsRequest, context: Context) -> pb.GetPositionsResponse:
-        """Return the positions of a queue."""
+        """Return a queue's positions, the offsets by which a reader such as Spark addresses its messages."""
         _check_levels("reached", request.reached)
         return await self._session(context).queue(request.queue).positions(request)
 
     async def ReadRange(self, request: pb.ReadRangeRequest, context: Context) -> bytes:  # type: ignore[override]
-        """Return messages by position without removing them. The response is already serialized."""
+        """Return the messages in a range of queue positions (offsets), without removing them.
+
+        The response is already serialized.
+        """
         return await self._session(context).queue(request.queue).read_range(request)
 
     async def CommitPositions(self, request: pb.CommitPositionsRequest, context: Context) -> pb.CommitPositionsResponse:
-        """Remove the messages that a reader has processed."""
+        """Remove a queue's messages up to the positions (offsets) that a reader, such as Spark, has processed."""
         _check_levels("positions", request.positions)
         queue = self._session(context).queue(request.queue)
         removed = await queue.commit_positions(request.token, request.positions, request.incarnation)
@@ -304,7 +311,7 @@ class StoreServicer(GeneratedServicer):
         """List the connections that the caller may see."""
         principal = self._session(context).principal
         visible = self._connections.visible_to(principal)
-        listing = Listing(visible, lambda each: (each.started, each.id), lambda each: each.status(), portable=False)
+        listing = Listing(visible, lambda call: (call.started, call.id), lambda call: call.status(), portable=False)
         page = cut_page(listing, request, request.offset)
         return pb.ListConnectionsResponse(
             connections=page.entries, next_offset=page.next_offset, next_page_token=page.next_token
@@ -313,10 +320,13 @@ class StoreServicer(GeneratedServicer):
     async def ListClientEvents(
         self, request: pb.ListClientEventsRequest, context: Context
     ) -> pb.ListClientEventsResponse:
-        """List client events. A restricted caller sees those of its own user."""
+        """List recent client events, such as refused logins and disconnections, newest first.
+
+        A caller with restricted permissions sees only the events of its own user.
+        """
         principal = self._session(context).principal
         events = self._connections.events.newest_first()
-        visible = (each for each in events if not principal.restricted or each.user == principal.name)
+        visible = (event for event in events if not principal.restricted or event.user == principal.name)
         return pb.ListClientEventsResponse(events=visible)
 
     async def ListSessions(self, request: pb.ListSessionsRequest, context: Context) -> pb.ListSessionsResponse:
@@ -408,9 +418,9 @@ def store_status(snapshot: StoreSnapshot, members: Sequence[str] = ()) -> pb.Get
     stats = snapshot.persistent, snapshot.transient
     return pb.GetStoreResponse(
         alarms=snapshot.alarms,
-        messages=sum(each.messages for each in stats),
-        live_bytes=sum(each.live_bytes for each in stats),
-        garbage_bytes=sum(each.garbage_bytes for each in stats) + snapshot.indexes.garbage,
+        messages=sum(store.messages for store in stats),
+        live_bytes=sum(store.live_bytes for store in stats),
+        garbage_bytes=sum(store.garbage_bytes for store in stats) + snapshot.indexes.garbage,
         index_bytes=snapshot.indexes.size - snapshot.indexes.garbage,
         disk_free=snapshot.disk_free,
         memory_bytes=snapshot.memory,
@@ -421,7 +431,10 @@ def store_status(snapshot: StoreSnapshot, members: Sequence[str] = ()) -> pb.Get
 
 
 def checked_count(field: str, value: int, default: int) -> int:
-    """Return a message count, or the default for 0. Raises `InvalidArgumentError` above `MAX_COUNT`."""
+    """Return the requested message count `value`, or `default` if `value` is 0.
+
+    Raises `InvalidArgumentError` if `value` exceeds `MAX_COUNT`.
+    """
     if value > MAX_COUNT:
         raise invalid_field(field, f"{value} exceeds the maximum of {MAX_COUNT}: make several calls")
     return value or default

@@ -1,4 +1,7 @@
-"""The connections of all listeners: their logins, limits, deadlines and revocation."""
+"""Tracks the client connections of all listeners, and handles their logins, limits and timeouts.
+
+It also closes the connections whose access has been revoked.
+"""
 
 import asyncio
 import math
@@ -54,26 +57,33 @@ HANDSHAKE_SECONDS = 10.0
 CLOSE_SECONDS = 10.0
 """Time that a closing connection has to read its remaining data."""
 IDLE_SECONDS = 10.0
-"""Time for which the gRPC connection of a user outlasts its last call."""
+"""Seconds for which a user's gRPC connection is still tracked after its last call."""
 FAILURE_SECONDS = 0.25
 """Delay before a failed login is answered."""
 MIN_HANDSHAKES, MAX_HANDSHAKES, EVICT_SECONDS = 8, 1000, 2.0
-"""At the limit, one of the newest handshakes that has taken this long gives way to a new one."""
+"""Bounds on concurrent handshakes, and the age in seconds at which one may be evicted for a new one.
+
+Eviction happens only at the limit, and picks one of the newest handshakes.
+"""
 PLAIN_BYTES = 20 << 10
-"""What a connection costs in the budget, with its first channels."""
+"""Bytes that a connection costs in the memory budget, including its first channels."""
 MQTT_BYTES = 6 << 10
-"""What an MQTT connection costs, without its session."""
+"""Bytes that an MQTT connection costs in the memory budget, without its session."""
 TLS_BYTES = 28 << 10
-"""What TLS adds to either."""
+"""Bytes that TLS adds to a connection's cost in the memory budget."""
 HANDSHAKE_BYTES, HANDSHAKE_SHARE = 320 << 10, 0.2
-"""Handshakes may take this much each of the free part of the budget, and always this fraction of its size."""
+"""Two values that limit the number of concurrent connection handshakes by memory.
+
+Each handshake needs `HANDSHAKE_BYTES` of the free memory budget. Even if less is free, handshakes may use the fraction
+`HANDSHAKE_SHARE` of the budget.
+"""
 OPEN_FILES, HANDSHAKE_FILES = 0.6, 0.1
-"""Fractions of the descriptors for connections. The rest remain for gRPC."""
+"""Fractions of the file descriptor limit for open connections and for handshakes. The rest remain for gRPC."""
 MAX_SPARED_FILES = 4000
-"""Open connections leave no more than this for gRPC and handshakes."""
+"""Upper bound on the file descriptors that are kept back from open connections, for gRPC and handshakes."""
 MANAGEMENT = "management"
 SPARE_REQUESTS = 16
-"""Management requests that are served beyond all limits, so that a full Store can be repaired."""
+"""Number of management requests that are served beyond all limits, so that a full Store can be repaired."""
 DEGRADATIONS = {
     "TOO_MANY_STREAMS": "StreamLimit",
     "TOO_MANY_CHANNELS": "ChannelLimit",
@@ -93,16 +103,23 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class Connection(asyncio.Protocol):
-    """A `Client`. It is the protocol of its transport only until that is connected."""
+    """One accepted client connection, with its login and its limits. It implements `Client`.
+
+    It acts as the asyncio protocol only until the transport is connected, and then hands over to the real protocol
+    handler.
+    """
 
     def __init__(self, owner: "Connections", listener: str, address: Address) -> None:
         self.listener, self.address, self.peer = listener, address, str(address)
         self.id = secrets.token_hex(6)
         self.has_certificate = False
         self.is_local = address.is_loopback
-        """Whether it may log in as a `loopbackOnly` user."""
+        """Whether the client counts as local, and so may log in as a `loopbackOnly` user."""
         self.origin_problem = ""
-        """Set if only its web page keeps it from being local."""
+        """Error text for a WebSocket client on loopback whose `Origin` is not trusted; otherwise empty.
+
+        Such a client does not count as local, so it cannot log in as a `loopbackOnly` user.
+        """
         self.since = time.time()
         self.started = time.monotonic()
         self.deadline = self.started + HANDSHAKE_SECONDS
@@ -110,22 +127,28 @@ class Connection(asyncio.Protocol):
         self.virtual_host = self.client_id = ""
         self.tls: ListenerTls | None = None
         self.task: asyncio.Task[None] | None = None
-        """Prepares the socket, until there is a transport."""
+        """The task that prepares the socket, until there is a transport."""
         self.protocol: ClientProtocol
         self.transport: asyncio.Transport | None = None
         self.relayed_by: Relaying | None = None
         self._owner = owner
         self._names: tuple[str, ...] = ()
         self._fleet: tuple[bytes, str] | None = None
-        """The authority and common name of a device's certificate."""
+        """The CA and the common name of the client's certificate, if it identifies a device; otherwise None.
+
+        Devices are clients that have their own credentials but log in as one shared user.
+        """
         self._device = ""
         self._device_entry = NO_ENTRY
-        """What the fleet last said about the device."""
+        """The password hash and MQTT rules of the device that logged in on this connection.
+
+        They are kept from the last check of the login, to detect a change in the configuration.
+        """
         self._certificate: PeerCertificate | None = None
         self._password: PasswordHash | None = None
-        """The one that it has logged in with."""
+        """The hash of the password with which the client has logged in."""
         self._checked_users: object = None
-        """The configuration under which the open connection was last found valid."""
+        """The version of the user configuration against which this connection's login was last checked."""
         self._channels = self._consumers = 0
         self._ended = False
 
@@ -152,7 +175,7 @@ class Connection(asyncio.Protocol):
             self.has_certificate = any(users.named_by(self._names))
 
     async def login(self, name: str, password: bytes | None) -> Principal:
-        """See `Client`."""
+        """Authenticate the client by `password`, or by its certificate if `password` is None. See `Client`."""
         authenticator = self._owner.authenticator
         async with self._logging_in():
             if password is None and self._fleet:
@@ -175,18 +198,22 @@ class Connection(asyncio.Protocol):
         return MqttClient(self.user, self._device)
 
     def has_password(self, name: str) -> bool:
-        """See `Client`."""
+        """Return whether `name` is the login name of a user or device that has a password."""
         return self._owner.authenticator.has_password(name)
 
     async def login_anonymously(self, name: str) -> Principal:
-        """See `Client`."""
+        """Log in as `name`, the user for clients without credentials. See `Client`."""
         async with self._logging_in():
             self.user = self._owner.authenticator.without_credentials(name, self.is_local)
         return self.user
 
     @asynccontextmanager
     async def _logging_in(self) -> AsyncIterator[None]:
-        """Log the cause of a failure, and hide it from the client."""
+        """Context manager that handles a failed login.
+
+        It records the cause and waits `FAILURE_SECONDS`. It then raises a generic error, so that the client does not
+        learn the cause.
+        """
         try:
             yield
         except UnauthenticatedError as error:
@@ -199,7 +226,7 @@ class Connection(asyncio.Protocol):
             raise (_page_refused() if self.origin_problem else login_refused()) from None
 
     def opened(self, virtual_host: str) -> None:
-        """See `Client`."""
+        """Complete the handshake. See `Client`."""
         try:
             self._open(virtual_host)
         except ServiceError as error:
@@ -226,7 +253,7 @@ class Connection(asyncio.Protocol):
 
     @property
     def is_current(self) -> bool:
-        """See `Client`."""
+        """Whether the client's login is still valid. See `Client`."""
         try:
             self._check_access()
         except ServiceError:
@@ -234,28 +261,31 @@ class Connection(asyncio.Protocol):
         return True
 
     def check_relay(self) -> asyncio.Future[bool] | None:
-        """See `Client`."""
+        """Start checking whether the mirror pod that relays this connection still runs.
+
+        Returns None if it is not relayed.
+        """
         return self.relayed_by.check() if self.relayed_by else None
 
     def count_channels(self, count: int) -> None:
-        """See `Client`."""
+        """Set the connection's number of channels. See `Client`."""
         if self.user and count != self._channels:
             size = self.memory_bytes(count, self._consumers)
             self._owner.usage.add_channels(self, self.user, count - self._channels, size)
             self._channels = count
 
     def add_consumers(self, change: int) -> None:
-        """See `Client`."""
+        """Count new AMQP consumers, or ended ones with a negative number. See `Client`."""
         if change:
             self._owner.usage.resize(self, self.memory_bytes(self._channels, self._consumers + change))
             self._consumers += change
 
     def owner_in(self, virtual_host: str) -> Owner:
-        """Return the login that is charged for its memory."""
+        """Return the virtual host, user and device to which this connection's memory is charged."""
         return Owner(virtual_host, self.user.name, self._device) if self.user else Owner("", "", "")
 
     def memory_bytes(self, channels: int = 0, consumers: int = 0) -> int:
-        """Return what it costs in the budget. The session of an MQTT client is charged separately."""
+        """Return the connection's cost in the memory budget. The session of an MQTT client is charged separately."""
         size = MQTT_BYTES + channels * CHANNEL_BYTES + consumers * CONSUMER_BYTES
         if not (self.user and self.listener in MQTT_LISTENERS):
             # The first channels and consumers are included, so that a client that can connect can also consume.
@@ -269,7 +299,7 @@ class Connection(asyncio.Protocol):
         return status
 
     def channels(self) -> list[ChannelStatus]:
-        """Describe its AMQP channels."""
+        """Return the status of the connection's AMQP channels."""
         return self.protocol.channels() if self.transport else []
 
     def _common_status(self) -> pb.ConnectionStatus:
@@ -281,12 +311,12 @@ class Connection(asyncio.Protocol):
         return status
 
     def refused(self, reason: str, problem: str) -> None:
-        """See `Client`."""
+        """Count and log an error that the protocol has sent to the client."""
         self._owner.refusals.record(reason, problem, self.peer)
         self.note(reason, problem)
 
     def note(self, reason: str, problem: str) -> None:
-        """See `Client`."""
+        """Record something that happened to the connection, other than a refusal, as a client event."""
         event = pb.ClientEvent(
             listener=self.listener, peer=self.peer, client_id=self.client_id or self._device, reason=reason
         )
@@ -295,14 +325,14 @@ class Connection(asyncio.Protocol):
         self._owner.events.add(self.address.host, event)
 
     def closed(self) -> None:
-        """See `Client`."""
+        """Report that the connection is lost."""
         self._owner.remove(self)
         # Break the cycle, so that the protocol's buffers are freed without a garbage collection.
         self.transport = None
         vars(self).pop("protocol", None)
 
     def end(self, error: ServiceError) -> None:
-        """Close the connection, with a reason if its protocol has started."""
+        """Close the connection, and tell the client about `error` if its protocol handler has started."""
         if self.transport is None:
             self.abort()
         elif not self._ended:
@@ -379,7 +409,7 @@ def _descriptor_budget() -> int:
 
 
 class Connections:
-    """The connections of all listeners, from their acceptance."""
+    """Tracks all client connections of a Store, including those in their handshake, and enforces their limits."""
 
     def __init__(self, authenticator: Authenticator, quotas: Quotas, memory: MemoryBudget, clock: Clock) -> None:
         self.authenticator = authenticator
@@ -390,7 +420,10 @@ class Connections:
         self.grpc: dict[Connection, None] = {}
         """gRPC connections, whose memory and sockets the gRPC server accounts for."""
         self.idle: dict[Connection, float] = {}
-        """Those of them that have no call, with the time of their last, oldest first."""
+        """The gRPC connections without a call in progress, each with the monotonic time since which it is idle.
+
+        The longest idle comes first.
+        """
         self._clock = clock
         self.quotas = quotas
         self.memory = memory
@@ -400,15 +433,18 @@ class Connections:
         self.stream_quota = MemoryQuota(memory, "gRPC streams", item_cost=STREAM_BYTES, guaranteed=MARGIN_SHARE)
         descriptors = Quota(quotas.tenants, "connections", _descriptor_budget, enlarge="raise the limit of open files")
         self.max_streams = sys.maxsize
-        """The gRPC server's limit, which applies however much memory there is."""
+        """The gRPC server's maximum number of streams, which applies however much memory there is."""
         self.stream_slots = Quota(quotas.tenants, "gRPC streams", lambda: self.max_streams, enlarge="use another Store")
         for quota in self.memory_quota, descriptors, self.stream_quota, self.stream_slots:
             quotas.add(quota)
         self.usage = ConnectionUsage(self.memory_quota, descriptors)
         self._requests: set[Connection] = set()
-        """The open connections that use one of the `SPARE_REQUESTS`."""
+        """The open management API connections that are exempt from the connection limits.
+
+        A few are admitted this way, so that an administrator can still repair a Store that is at its limit.
+        """
         self._open: dict[Connection, int] = {}
-        """The descriptors of each."""
+        """The open connections, each with the number of file descriptors that it uses."""
         self._files = 0
         self._opened: Counter[str] = Counter()
 
@@ -417,13 +453,21 @@ class Connections:
 
     @property
     def is_full(self) -> bool:
-        """Whether a login that has many connections would be refused another, unless it has a reserve left."""
+        """Whether the Store has run out of memory or file descriptors for further connections.
+
+        A login that already has many connections is then refused a new one, unless capacity is still reserved for its
+        virtual host.
+        """
         quota = self.memory_quota
         has_memory = quota.capacity("", quota.reserves()) > quota.counts[""]
         return self._files + 1 > _descriptor_budget() or not has_memory
 
     def make_room(self) -> bool:
-        """Return whether a handshake may start. At the limit, drop a slow one of the address that has the most."""
+        """Return whether a new connection may start its handshake, given the limit on concurrent handshakes.
+
+        At the limit, try to make room. Find the client address that occurs most often among the newest handshakes, and
+        abort one of its handshakes if that is slow.
+        """
         memory = max(self.memory.free, self.memory.size * HANDSHAKE_SHARE)
         limit = max(
             MIN_HANDSHAKES, min(MAX_HANDSHAKES, memory // HANDSHAKE_BYTES, connection_limit() * HANDSHAKE_FILES)
@@ -432,8 +476,8 @@ class Connections:
             return True
         # The others keep their full time, or a crowd of slow clients would displace each other forever.
         newest = list(self.pending)[-max(MIN_HANDSHAKES, len(self.pending) // 10) :]
-        [(host, _)] = Counter(each.address.host for each in newest).most_common(1)
-        oldest = next(each for each in newest if each.address.host == host)
+        [(host, _)] = Counter(other.address.host for other in newest).most_common(1)
+        oldest = next(other for other in newest if other.address.host == host)
         if time.monotonic() - oldest.started < EVICT_SECONDS:
             return False
         oldest.refused("TOO_MANY_HANDSHAKES", f"{limit:.0f} connections have not logged in: check the client at {host}")
@@ -441,7 +485,7 @@ class Connections:
         return True
 
     def admit(self, connection: Connection, files: int = 1, virtual_host: str = "") -> None:
-        """Count a connection as open. Raises `ServiceError` at a limit."""
+        """Count a connection as open once its handshake is complete. Raises `ServiceError` if a limit is reached."""
         if connection not in self.pending:
             raise UnavailableError("the connection has closed")
         if connection.listener == MANAGEMENT and connection.user and len(self._requests) < SPARE_REQUESTS:
@@ -473,13 +517,17 @@ class Connections:
             self.idle[connection] = self._clock.monotonic()
 
     def forget_idle(self, seconds: float = IDLE_SECONDS) -> None:
-        """Forget the gRPC connections that have been idle for this long."""
+        """Stop tracking the gRPC connections that have had no call for `seconds`."""
         until = self._clock.monotonic() - seconds
-        for connection in list(takewhile(lambda each: self.idle[each] <= until, self.idle)):
+        for connection in list(takewhile(lambda conn: self.idle[conn] <= until, self.idle)):
             connection.abort()
 
     def _charge(self, connection: Connection, host: str, size: int) -> None:
-        """Count a connection. Idle gRPC connections give way, because their sockets may have closed."""
+        """Count a connection of `size` bytes against the limits of its virtual host and user.
+
+        If it does not fit, first stop counting the idle gRPC connections, because their sockets may have closed
+        already.
+        """
         owner, user = connection.owner_in(host), connection.user
         if user and self.idle and not self.usage.has_room(owner, user, size):
             self.forget_idle(0)
@@ -495,7 +543,10 @@ class Connections:
         self._files -= self._open.pop(connection, 0)
 
     def tick(self) -> None:
-        """Check every connection. An error in one does not affect the others."""
+        """Enforce every connection's deadlines, and run its timers.
+
+        An error in one connection aborts only that connection.
+        """
         now = time.monotonic()
         for connection in self:
             try:
@@ -506,7 +557,7 @@ class Connections:
 
     def shed(self, allowed: float) -> None:
         """Abort the connections with the largest buffers, until the rest hold at most `allowed` bytes."""
-        sizes = Counter({each: each.protocol.buffered_bytes for each in self if each.transport})
+        sizes = Counter({conn: conn.protocol.buffered_bytes for conn in self if conn.transport})
         excess = sizes.total() - allowed
         for connection, size in sizes.most_common():
             if excess <= 0:
@@ -517,22 +568,25 @@ class Connections:
             connection.abort()
 
     def visible_to(self, principal: Principal) -> list[Connection]:
-        """Return the connections of a principal's user, and those that it may monitor, oldest first."""
+        """Return the connections that a caller may see, oldest first.
+
+        These are the connections of the caller's own user, and those in the virtual hosts that the caller may monitor.
+        """
         self.forget_idle()
-        clients = (each for each in self._open if each.user and each.transport and each.listener != MANAGEMENT)
+        clients = (conn for conn in self._open if conn.user and conn.transport and conn.listener != MANAGEMENT)
         return [
-            each
-            for each in sorted([*clients, *self.grpc], key=attrgetter("started"))
-            if (each.user and each.user.name == principal.name) or principal.may_monitor(each.virtual_host)
+            conn
+            for conn in sorted([*clients, *self.grpc], key=attrgetter("started"))
+            if (conn.user and conn.user.name == principal.name) or principal.may_monitor(conn.virtual_host)
         ]
 
     def collect(self) -> Iterator[Metric]:
-        """Yield the metrics."""
+        """Yield the metrics of client connections, handshakes in progress, and refusals."""
         name, labels = "forebay_store_connections", ["listener"]
         current = GaugeMetricFamily(name, "Open client connections; on a mirror, those that it relays.", labels=labels)
         opened = CounterMetricFamily(f"{name}_opened", "Client connections that were opened.", labels=labels)
         self.forget_idle()
-        counts = Counter(each.listener for each in (*self._open, *self.grpc))
+        counts = Counter(conn.listener for conn in (*self._open, *self.grpc))
         for listener, total in self._opened.items():
             current.add_metric([listener], counts[listener])
             opened.add_metric([listener], total)

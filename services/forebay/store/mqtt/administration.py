@@ -32,7 +32,10 @@ LISTED_FILTERS = 20
 
 
 class MqttAdministration:
-    """Answers the administrative calls. `hosts` returns the virtual hosts."""
+    """Handles the API calls that list, delete and import MQTT sessions and retained messages.
+
+    `hosts` returns the names of the Store's virtual hosts.
+    """
 
     def __init__(self, server: MqttServer, hosts: Callable[[], Iterable[str]], loader: StateLoader) -> None:
         self._loader = loader
@@ -45,27 +48,33 @@ class MqttAdministration:
         if self._server.in_use.is_set():
             await self._server.open()
         visible = (
-            each for each in self._sessions.by_key.values() if not caller.restricted or each.key.user == caller.name
+            item for item in self._sessions.by_key.values() if not caller.restricted or item.key.user == caller.name
         )
-        return [each for each in visible if client_id in ("", each.key.client_id)]
+        return [session for session in visible if client_id in ("", session.key.client_id)]
 
     async def list_sessions(
         self, caller: Principal, request: pb.ListSessionsRequest
     ) -> Listing[ClientSession, pb.SessionStatus]:
-        """Return the sessions by age. A restricted caller sees those of its own user."""
+        """Return the MQTT sessions, oldest first.
+
+        A caller with restricted permissions sees only its own user's sessions.
+        """
         visible = await self._visible(caller, request.client_id)
-        return Listing(visible, lambda each: (each.serial,), self._trimmed_status, portable=False)
+        return Listing(visible, lambda session: (session.serial,), self._trimmed_status, portable=False)
 
     def _trimmed_status(self, session: ClientSession) -> pb.SessionStatus:
         self._sessions.dispatcher.trimmer.trim(session)
         return _status(session)
 
     async def delete_sessions(self, caller: Principal, request: pb.DeleteSessionRequest) -> pb.DeleteSessionResponse:
-        """End the sessions with a client ID, or the selected offline ones, durably."""
+        """Delete MQTT sessions, and wait until the deletion is durable.
+
+        The request gives either a client ID or criteria for selecting offline sessions.
+        """
         if request.HasField("offline"):
             return await self._delete_offline(caller, request)
         found = await self._visible(caller, request.client_id) if request.client_id else []
-        found = [each for each in found if request.user in ("", each.key.user)]
+        found = [session for session in found if request.user in ("", session.key.user)]
         if not found:
             raise NotFoundError(f"no session has the client ID {request.client_id!r:.260}: list the sessions")
         if len(found) > 1 and not request.user:
@@ -109,22 +118,25 @@ class MqttAdministration:
         return deleted
 
     async def delete_retained(self, session: Session, request: pb.DeleteRetainedRequest) -> int:
-        """Delete the matching messages that the caller may read, and return their number."""
+        """Delete the retained messages that match the request's topic filter, and return their number.
+
+        Messages that the caller may not read are kept.
+        """
         found = await self._readable(session.principal, request.filter)
-        if topics := sorted(each.topic for each in found if each.host == request.virtual_host):
+        if topics := sorted(item.topic for item in found if item.host == request.virtual_host):
             await delete_topics(session, request, topics)
             await self._sessions.dispatcher.catch_up()
         return len(topics)
 
     async def load_state(self, session: Session, request: pb.LoadMqttStateRequest) -> pb.LoadMqttStateResponse:
-        """See `StateLoader`."""
+        """Load the MQTT sessions or messages of another broker; see `StateLoader`."""
         return await self._loader.load(session, request)
 
     async def list_retained(
         self, caller: Principal, request: pb.ListRetainedRequest
     ) -> Listing[RetainedTopic, pb.RetainedMessage]:
         """Return the retained messages that the caller may read, by virtual host and topic."""
-        return Listing(await self._readable(caller, request.filter), lambda each: (each.host, each.topic), _describe)
+        return Listing(await self._readable(caller, request.filter), lambda entry: (entry.host, entry.topic), _describe)
 
     async def _readable(self, caller: Principal, topic_filter: str) -> Iterable[RetainedTopic]:
         try:
@@ -137,14 +149,14 @@ class MqttAdministration:
         retained = self._sessions.dispatcher.retained
         now_ms = self._context.now_ms
         if pattern:
-            found = [each for host in self._hosts() for each in retained.matching(host, pattern, now_ms)]
+            found = [item for host in self._hosts() for item in retained.matching(host, pattern, now_ms)]
         else:
             found = retained.all(now_ms)
         if caller.restricted:
             found = [
-                each
-                for each in found
-                if caller.may_receive(qualify(each.host, TOPIC_EXCHANGE), swap_separators(each.topic))
+                item
+                for item in found
+                if caller.may_receive(qualify(item.host, TOPIC_EXCHANGE), swap_separators(item.topic))
             ]
         return found
 
@@ -189,7 +201,7 @@ def _describe(retained: RetainedTopic) -> pb.RetainedMessage:
 
 
 def collect(server: MqttServer) -> Iterator[Metric]:
-    """Yield the metrics."""
+    """Yield the Prometheus metrics of MQTT sessions, subscriptions, and stored and dropped messages."""
     sessions = server.sessions
     prefix = "forebay_store_mqtt"
     retained = retained_bytes = backlog_bytes = 0

@@ -1,13 +1,17 @@
-"""What each virtual host and login may take of the budgets of MQTT, and when messages give way for memory. No I/O.
+"""Divides the memory budget for MQTT among virtual hosts and logins. No I/O.
 
-Sessions and retained messages are refused like any other state. The backlogs of a virtual host:
+New sessions and retained messages are refused when their quota is used up.
 
-- Grow while the budget or the host's reserve has room. Uses other than MQTT take none of that room, up to
-  `OVERDRAFT_SHARE`, because an earlier release did not count them.
-- Are full beyond that, and trimmed if the settings allow it.
-- Are never trimmed for what other kinds hold, while they are small. They then only stop growing, at the `CEILING`.
+A virtual host's backlogs are the undelivered messages of its sessions. These rules limit them:
 
-Unsent messages with QoS 0 may use half of what the budget and the cache leave.
+- Backlogs may grow while there is room in the Store's memory budget, or in the memory reserved for their host.
+- In computing that room, the memory used by anything other than MQTT is ignored, up to `OVERDRAFT_SHARE` of the budget.
+  The reason is that an earlier release did not count that memory.
+- When there is no room, the backlogs are full. Their oldest messages are then dropped if the settings allow it.
+- Small backlogs are an exception: they keep their messages even if something else has used up the memory. They only
+  stop growing when memory use reaches `CEILING` times the budget.
+
+Unsent QoS 0 messages may use half of the free budget that remains after subtracting the cache.
 """
 
 from collections.abc import Callable, Mapping
@@ -24,15 +28,22 @@ from forebay.store.mqtt.wire.messages import ClientKey
 SESSION_BYTES = 1850
 SUBSCRIPTION_BYTES = 750
 FILTER_BYTES = 850
-"""That of a feed, which equal subscriptions share."""
+"""Bytes of memory for one topic filter's list of pending messages (feed), which equal subscriptions share."""
 LEVEL_BYTES = 300
-"""That of a level of a filter, which filters with the same beginning share."""
+"""Bytes of memory for one level of an MQTT topic filter in the routing tree.
+
+Filters that begin with the same levels share this memory.
+"""
 TOPIC_BYTES = 230
-"""That of a retained message."""
+"""Bytes of memory for the index entry of a retained message."""
 
 
 class BacklogVerdict(Enum):
-    """What the memory allows the backlogs of a virtual host."""
+    """What to do with a virtual host's undelivered MQTT messages, given the available memory.
+
+    `GROW` lets backlogs grow. `STOP` limits their growth, but still accepts messages for QoS 0 subscriptions and for
+    subscribers that keep up. `TRIM` also allows existing messages to be dropped.
+    """
 
     GROW = auto()
     STOP = auto()
@@ -40,27 +51,41 @@ class BacklogVerdict(Enum):
 
 
 class BacklogLimits(NamedTuple):
-    """A snapshot of the budget, in bytes of backlog."""
+    """A snapshot of the Store's memory budget, used to compute the limits on undelivered MQTT messages.
+
+    Sizes are in bytes.
+    """
 
     reserves: Reserves
     mqtt_reserves: Mapping[str, float]
-    """What MQTT state leaves of each reserve, whatever else its virtual host holds."""
+    """For each virtual host, its reserved bytes of memory minus those that its MQTT state uses.
+
+    Memory that the host uses for anything other than MQTT is not subtracted.
+    """
     margin: int
     total: int
-    """The backlogs of all virtual hosts."""
+    """The bytes of memory that the backlogs of all virtual hosts use."""
     safe: float
-    """The `total` up to which none is trimmed, even in a Store above its budget."""
+    """Bytes of memory that all undelivered MQTT messages together may use without any being dropped.
+
+    This holds even if the Store exceeds its memory budget.
+    """
     below_ceiling: float
 
     def room(self, host: str, used: int) -> int:
-        """Return what a virtual host may add to `used`, until only the margin for other kinds of state is left."""
+        """Return how many more bytes of memory a virtual host may use for undelivered MQTT messages.
+
+        `used` is what they use now. The result leaves a margin free for the Store's other state.
+        """
         # A reserve holds even if the Store is above its budget.
         return max(self.reserves.room(host), self.reserves.unused(host)) - min(used, self.margin)
 
     def judge(self, host: str, used: int, spare: float, *, is_stopped: bool) -> BacklogVerdict:
-        """Decide about the backlogs of a virtual host. `spare` is the further room that full ones need to recover.
+        """Decide whether a virtual host's undelivered MQTT messages may grow, must stop, or may be dropped.
 
-        With `is_stopped`, their last verdict was `STOP`, so they are not trimmed for that room.
+        `used` is their memory in bytes. `spare` is extra room that must be free before a host that was full accepts
+        messages again. `is_stopped` means that the previous decision was `STOP`. In that case, no messages are dropped
+        just to free the `spare` room.
         """
         margin = min(used, self.margin)
         if self.room(host, used) >= margin + spare:
@@ -74,7 +99,11 @@ class BacklogLimits(NamedTuple):
 
 
 class MqttQuotas:
-    """The kinds of MQTT state in the memory budget, and the size of the retained messages."""
+    """The quotas for MQTT state.
+
+    They limit the memory for sessions, retained messages and undelivered messages, and the total size of the retained
+    messages.
+    """
 
     def __init__(
         self,
@@ -83,7 +112,11 @@ class MqttQuotas:
         max_retained_bytes: Callable[[], int],
         trims_backlogs: Callable[[], bool],
     ) -> None:
-        """`trims_backlogs` returns whether full backlogs give memory back, instead of only ceasing to grow."""
+        """Create the quotas.
+
+        `trims_backlogs` returns whether the Store drops undelivered messages when their space is full. If not, it only
+        stops accepting new ones.
+        """
         self.tenants = quotas.tenants
         self._memory = memory
         self._trims_backlogs = trims_backlogs
@@ -100,11 +133,11 @@ class MqttQuotas:
             quotas.add(quota)
 
     def backlog_limits(self) -> BacklogLimits:
-        """Return the present limits of the backlogs."""
+        """Return a snapshot of the memory budget, for computing the limits on undelivered MQTT messages."""
         memory = self._memory
         weight = self.backlogs.weight()
         state = (self.sessions.total_cost + self.retained.total_cost) * weight
-        overdraft = self._lendable(self._others(memory.used))
+        overdraft = self._allowed_overdraft(self._others(memory.used))
         safe = max(memory.size * MARGIN_SHARE, overdraft, memory.size * MQTT_SHARE - state)
         return BacklogLimits(
             reserves=self.backlogs.reserves(),
@@ -116,23 +149,27 @@ class MqttQuotas:
         )
 
     def unsent_limit(self) -> float:
-        """Return the bytes that unsent messages with QoS 0 may use. They get what backlogs leave of the overdraft."""
+        """Return the bytes of memory that unsent QoS 0 messages may use.
+
+        MQTT is allowed to exceed the Store's memory budget by a limited amount. The part of that allowance which stored
+        messages do not use counts as free memory here.
+        """
         shares = self._memory.shares()
         used = self._memory.used
-        free = shares.budget - int(used - self._lendable(self._others(used)))
+        free = shares.budget - int(used - self._allowed_overdraft(self._others(used)))
         return max(shares.deliveries, (free / shares.mqtt_weight - shares.cache) / 2)
 
     def _overdraft(self, used: float) -> float:
         if not self.backlogs.total_cost:
             return 0
-        return self._lendable(min(self.backlogs.total_cost * self.backlogs.weight(), self._others(used)))
+        return self._allowed_overdraft(min(self.backlogs.total_cost * self.backlogs.weight(), self._others(used)))
 
     def _others(self, used: float) -> float:
-        """Return the part of the budget's `used` bytes that is not MQTT state."""
+        """Return how many of the `used` bytes in the Store's memory budget are not used for MQTT state."""
         return used - sum(kind.total_cost for kind in self.kinds) * self.backlogs.weight()
 
-    def _lendable(self, wanted: float) -> float:
-        """Return how much of this the backlogs may hold beyond the budget."""
+    def _allowed_overdraft(self, wanted: float) -> float:
+        """Return by how many bytes undelivered MQTT messages may exceed the memory budget, at most `wanted`."""
         memory = self._memory
         limit = memory.size * OVERDRAFT_SHARE
         if wanted > limit and self._trims_backlogs():
@@ -142,10 +179,10 @@ class MqttQuotas:
 
 
 def session_bytes(key: ClientKey) -> int:
-    """Return the memory of a session. Its record repeats its names."""
+    """Estimate the bytes of memory of an MQTT session, including the names in its stored record."""
     return SESSION_BYTES + 2 * text_bytes(key.client_id + key.device) + text_bytes(key.host + key.user)
 
 
 def text_bytes(text: str) -> int:
-    """Return an upper bound on the memory of a string's characters, also as JSON."""
+    """Return an upper bound on the bytes that a string's characters take, in memory or encoded as JSON."""
     return len(text) if text.isascii() else 6 * len(text) + 32

@@ -1,27 +1,31 @@
-"""Defines every record of the table `amq.mqtt.sessions`.
+"""Defines the records in `amq.mqtt.sessions`, the durable key-value table for MQTT session state.
 
-A pod of an older release reads these records after a failover. docs/contributing/formats.md says how they may change.
+After a failover, a pod with an older release may read these records. docs/contributing/formats.md says how their format
+may change.
 
-Each prefix, with the rest of the key in parentheses, and the value:
+Each item below gives a key prefix, the rest of the key in parentheses, and then the value. A position is a sequence
+number in `amq.mqtt.messages`, the queue that stores the MQTT messages.
 
-- `session/` (JSON array of virtual host, user, device and client ID). JSON array: the session ID, the expiry interval
-  and the time of expiry.
-- `progress/` (session ID). JSON array: the cursor, the last packet ID, the messages in flight and the unsent retained
-  messages.
-- `filter/` (session ID and filter). JSON array: the first position and the options.
-- `grants/` (session ID and filter). JSON array of the parts of the filter that the client may read, each with its
-  positions.
-- `receipt/` (session ID and packet ID). A binary header, then the protobuf `Message` of QoS 2 until its outcome is
-  known.
-- `will/` (random ID). A binary header, then the protobuf `Message`.
-- `interrupted/will/`, `keep-alive/will/` (ID of a will). Number: a position in `amq.mqtt.messages`, or the client's
-  keep-alive.
-- `presence/` (connection ID). JSON object: the last presence message.
-- `host/` (login name). Text: the login's default virtual host.
-- `feeds/` (range of positions). Compressed labels and rows: the feeds in which each message waits.
-- `loaded/` (positions, message IDs and serial number of a request). Digests of items from another broker, of 8 bytes
-  each.
-- `loading/` (digest of an unfinished request). Words: the request's publisher, its first number and the refused items.
+- `session/` (JSON array of virtual host, user, device and client ID). A JSON array of the session ID, the expiry
+  interval and the time of expiry.
+- `progress/` (session ID). A JSON array of the position at which the unsent messages begin, the last packet ID, the
+  unacknowledged messages and the unsent retained messages.
+- `filter/` (session ID and topic filter). A JSON array of the position at which the subscription began, and its
+  options.
+- `grants/` (session ID and topic filter). A JSON array of the parts of the filter that the client is permitted to read,
+  each with the positions between which that applies.
+- `receipt/` (session ID and packet ID). A binary header for a received QoS 2 message. The protobuf `Message` follows,
+  until it has been stored or refused.
+- `will/` (random ID). A binary header, then the will as a protobuf `Message`.
+- `interrupted/will/` (ID of a will). The position at which the client's connection was interrupted.
+- `keep-alive/will/` (ID of a will). The client's keep-alive interval.
+- `presence/` (connection ID). The last presence message about the connection, as a JSON object.
+- `host/` (login name). The login's default virtual host, as text.
+- `feeds/` (range of positions). A compressed list of the topic filters that each undelivered message matches.
+- `loaded/` (positions, message IDs and serial number of an import request). An 8-byte hash of each item that was
+  imported from another broker.
+- `loading/` (hash of an unfinished import request). The request's publisher name, its first sequence number and the
+  indexes of its refused items, separated by spaces.
 """
 
 import json
@@ -43,11 +47,11 @@ class StoredSession(NamedTuple):
     """A persistent session."""
 
     id: str
-    """Begins the keys of its other records."""
+    """The session's ID, which begins the keys of its other records."""
     expiry: int
-    """Seconds for which it outlasts a connection."""
+    """Seconds for which the session outlasts a connection."""
     ends_ms: int = 0
-    """The Unix time at which it expires, or 0 while its client is connected."""
+    """Unix time in milliseconds at which the session expires, or 0 while its client is connected."""
 
 
 SESSION = RecordKind[ClientKey, StoredSession](
@@ -56,27 +60,43 @@ SESSION = RecordKind[ClientKey, StoredSession](
 
 
 class Progress(NamedTuple):
-    """The stored form of an outbox. Its unsent messages are those from `cursor` on that its subscriptions match."""
+    """The stored record of how far an MQTT session's messages have been delivered.
+
+    `cursor` is a position in the message log. The messages from there on that match the session's subscriptions have
+    not been sent yet.
+    """
 
     cursor: int = 0
     last_id: int = 0
     in_flight: Sequence[tuple[int, int, int, bool, tuple[int, ...]]] = ()
-    """The packet identifier, the position or -1 after PUBREC, and the rest of the `Delivery`."""
+    """The unacknowledged deliveries.
+
+    Each has the packet identifier, log position (-1 after PUBREC), QoS, retain flag and subscription identifiers.
+    """
     snapshots: Sequence[tuple[str, int, int]] = ()
-    """Each filter with the first and last position of its unsent retained messages."""
+    """The retained messages that the session's subscriptions have yet to receive.
+
+    Each item has a topic filter, and the first and last message log position of its unsent retained messages.
+    """
 
 
 def _decode_progress(value: bytes) -> Progress:
     cursor, last_id, in_flight, snapshots, *_ = json.loads(value)
-    return Progress(cursor, last_id, [each[:5] for each in in_flight], [each[:3] for each in snapshots])
+    return Progress(cursor, last_id, [item[:5] for item in in_flight], [item[:3] for item in snapshots])
 
 
 PROGRESS = RecordKind("progress/", NAME, Codec(dump_json, _decode_progress))
-"""By the ID of the session."""
+"""Records of each session's delivery progress, by session ID."""
 DEFAULT_HOST = RecordKind("host/", NAME, TEXT)
-"""By login name: the virtual host of its clients that name none. `/` needs no record, because it takes precedence."""
+"""Records of each user's default virtual host, by login name. It applies to clients that specify none.
+
+The host `/` needs no record, because a user without a record gets that host if it has access to it.
+"""
 PRESENCE = RecordKind[str, dict[str, Any]]("presence/", NAME, Codec(dump_json, json.loads))
-"""By the ID of a connection: the last message about it, until its end is published."""
+"""Stored records of each connection's last presence (connect or disconnect) message, by connection ID.
+
+A record is deleted once the disconnect message has been published.
+"""
 
 
 # Subscriptions
@@ -84,17 +104,24 @@ class StoredSubscription(NamedTuple):
     """A subscription of a persistent session."""
 
     since: int
-    """The first position of the message log to which it applies."""
+    """The position in the MQTT message log from which this subscription receives messages."""
     options: Options
 
 
 class Grant(NamedTuple):
-    """A part of a filter that its client may read, between two positions of the message log."""
+    """A client's permission to receive some of the topics that one of its subscriptions matches.
+
+    `scope` describes these topics. The permission covers the messages between the message log positions `since` and
+    `until`.
+    """
 
     scope: Scope
     since: int
     until: int | None = None
-    """None while the permission lasts."""
+    """The position in the MQTT message log at which the client lost this permission.
+
+    It is None while the client still has it.
+    """
 
 
 def _split_session_key(key: str) -> tuple[str, str]:
@@ -117,26 +144,27 @@ def _decode_grants(value: bytes) -> tuple[Grant, ...]:
 SUBSCRIPTION = RecordKind(
     "filter/",
     Codec("/".join, _split_session_key),
-    Codec(lambda each: dump_json([each.since, *each.options]), _decode_subscription),
+    Codec(lambda sub: dump_json([sub.since, *sub.options]), _decode_subscription),
 )
-"""By the ID of the session and the filter."""
+"""Records of the subscriptions of persistent sessions, by session ID and filter."""
 GRANTS = RecordKind("grants/", SUBSCRIPTION.key, Codec(dump_json, _decode_grants))
-"""By the same keys, so that a recovery does not depend on the permissions of its moment.
+"""Records of which topics of a subscription its client may read, by session ID and topic filter.
 
-There is no record if the client has always been allowed the whole filter.
+After a restart, pending messages are restored from these records, so the result does not depend on the permissions at
+that moment. A subscription has no record if its client has always been allowed all of its topics.
 """
 
 
 # Received messages of QoS 2
 class StoredReceipt(NamedTuple):
-    """A packet identifier between PUBLISH and PUBREL."""
+    """The stored state of a received QoS 2 message, between PUBLISH and PUBREL."""
 
     run: bytes
     number: int
     checksum: int
     is_refused: bool
     content: bytes
-    """The serialized message, until its outcome is known."""
+    """The serialized QoS 2 message. It is kept only until the queues have stored or refused the message."""
 
 
 _RECEIPT_HEADER = Struct(">8sQI?")
@@ -156,7 +184,7 @@ RECEIPT = RecordKind(
     Codec(lambda key: f"{key[0]}/{key[1]}", _decode_receipt_key),
     Codec(lambda receipt: _RECEIPT_HEADER.pack(*receipt[:-1]) + receipt.content, _decode_receipt),
 )
-"""By the ID of the session and the packet identifier."""
+"""Records of received QoS 2 messages that await PUBREL, by session ID and packet identifier."""
 
 
 # Wills
@@ -164,14 +192,14 @@ class StoredWill(NamedTuple):
     """The will of a connection."""
 
     delay: int
-    """In seconds."""
+    """The will delay in seconds."""
     due_ms: int
-    """The Unix time at which it is published, or 0 while its client is connected."""
+    """Unix time in milliseconds at which the will is published, or 0 while its client is connected."""
     content: bytes
 
     @property
     def message(self) -> pb.Message:
-        """The parsed content."""
+        """The will message, parsed from the stored bytes."""
         return pb.Message.FromString(self.content)
 
 
@@ -183,29 +211,44 @@ def _decode_will(value: bytes) -> StoredWill:
 
 
 WILL = RecordKind("will/", NAME, Codec(lambda will: _WILL_HEADER.pack(*will[:-1]) + will.content, _decode_will))
-"""By a random ID."""
+"""Stored records of the connections' will messages. Each is keyed by a random ID."""
 WILL_INTERRUPTED = RecordKind("interrupted/will/", NAME, NUMBER)
-"""By the ID of a will: the position of the log from which messages are newer."""
+"""Records of when the connection of a client with a retained will message was interrupted, by will ID.
+
+The value is a position in the MQTT message log. Messages at or after that position count as newer than the will.
+"""
 WILL_KEEP_ALIVE = RecordKind("keep-alive/will/", NAME, NUMBER)
-"""By the ID of a will: the keep-alive of a client that may sleep for longer than the default grace period."""
+"""Records of the keep-alive interval of clients that have a will message, by will ID.
+
+A record is stored only if the interval is so long that the client may miss the default time for reconnecting after a
+restart. The will is then delayed for longer.
+"""
 
 
 # Feeds
 Row = tuple[int, str, int, int]
-"""The position, a label, the size, and the details as in a `Feed`. The row of a sender has no size and no details."""
+"""One row of a `FeedRecord`, which says that a stored MQTT message is pending for a topic filter.
+
+Its fields are the message's log position, a label for the filter, the message's size, and its expiry, QoS and retain
+flag packed by `pack_details`. In a row whose last two fields are 0, the label instead names the message's sender, for
+MQTT's No Local option.
+"""
 _ROW = Struct(">QIIQ")
-"""A `Row` with the number of its label."""
+"""Binary layout of a `Row`, with the index of its label in place of the label."""
 
 
 class FeedRecord(NamedTuple):
-    """Lists the feeds in which some messages of the log wait."""
+    """A saved list of undelivered MQTT messages, with the topic filters that each one is pending for.
+
+    One record covers a range of positions in the message log.
+    """
 
     labels: list[str]
     packed_rows: bytes
 
     @classmethod
     def of(cls, rows: Iterable[Row]) -> "FeedRecord":
-        """Return the record with these rows."""
+        """Pack rows into one record. Each row says that a stored message is pending for a topic filter."""
         numbers: dict[str, int] = {}
         packed = [
             _ROW.pack(position, numbers.setdefault(label, len(numbers)), size, details)
@@ -215,11 +258,15 @@ class FeedRecord(NamedTuple):
 
     @property
     def row_count(self) -> int:
-        """The number of rows."""
+        """The number of rows in this record. A row pairs a stored message with a topic filter or its sender."""
         return len(self.packed_rows) // _ROW.size
 
     def rows(self) -> Iterator[tuple[int, int, int, int]]:
-        """Return the rows by position, each with the number of its label."""
+        """Return the record's rows in log order, as (log position, label index, message size, details).
+
+        The label index selects an entry of `labels`, which names a topic filter or the message's sender. `details` is
+        the message's expiry, QoS and retain flag, packed into one integer by `pack_details`. See `Row`.
+        """
         return _ROW.iter_unpack(self.packed_rows)
 
 
@@ -237,29 +284,29 @@ FEEDS = RecordKind[range, FeedRecord](
     Codec(lambda span: f"{span.start}-{span.stop}", lambda key: range(*map(int, key.split("-")))),
     Codec(_encode_feeds, _decode_feeds),
 )
-"""By the positions that the record covers."""
+"""Records of which topic filters each stored message waits for, by the range of log positions that they cover."""
 
 
 # State that was loaded from another broker
 class LoadedRequest(NamedTuple):
-    """Identifies a finished request."""
+    """Identifies a finished request to load MQTT state from another broker."""
 
     start: int
     end: int
-    """With `start`, the positions of the log that the request has filled."""
+    """The message log position after the messages that this import request stored. They begin at `start`."""
     first_id: int
     last_id: int
-    """With `first_id`, the lowest and highest ID of its messages; 0 for sessions."""
+    """The highest ID among the messages in this import request; 0 if the request imported sessions."""
     serial: int
 
 
 class PendingLoad(NamedTuple):
-    """An unfinished request."""
+    """An unfinished request to load MQTT state from another broker."""
 
     publisher: str
     first_number: int
     refused: Sequence[int]
-    """The indexes of the refused items."""
+    """The indexes of the items in this import request that were refused."""
 
 
 def _encode_pending(load: PendingLoad) -> bytes:
@@ -276,6 +323,9 @@ LOADED = RecordKind[LoadedRequest, Iterable[int]](
     Codec(lambda key: "/".join(map(str, key)), lambda key: LoadedRequest(*map(int, key.split("/")))),
     Codec(lambda digests: array("Q", digests).tobytes(), lambda value: memoryview(value).cast("Q")),
 )
-"""The digests of the request's items."""
+"""Records of the finished requests to import MQTT state from another broker.
+
+Each has a hash of every imported item, so that the item is not imported again.
+"""
 LOADING = RecordKind[int, PendingLoad]("loading/", Codec(str, int), Codec(_encode_pending, _decode_pending))
-"""By the digest of the request."""
+"""Records of the unfinished requests to import MQTT state from another broker, by request hash."""

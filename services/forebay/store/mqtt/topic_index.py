@@ -1,4 +1,7 @@
-"""Finds values by topic or filter. It is a sorted list, which takes a fraction of the memory of a tree. No I/O."""
+"""An index for looking up objects by MQTT topic or topic filter.
+
+It uses a sorted list, which takes a fraction of the memory of a tree. No I/O.
+"""
 
 from bisect import bisect_left, insort
 from collections.abc import Iterator
@@ -7,13 +10,16 @@ from operator import attrgetter
 from typing import Generic, Protocol, TypeVar
 
 MAX_CHUNK = 1024
-"""The list is kept in parts of at most this length, so that an insertion moves little."""
+"""Maximum length of each chunk of the sorted topic list.
+
+The list is split into chunks so that an insertion shifts only a few elements.
+"""
 _AFTER_SEPARATOR = chr(ord("/") + 1)
 _topic_of = attrgetter("topic")
 
 
 class HasTopic(Protocol):
-    """A value of the index."""
+    """The type of the objects in a `TopicIndex`: anything with a `topic` attribute."""
 
     topic: str
 
@@ -22,7 +28,10 @@ T = TypeVar("T", bound=HasTopic)
 
 
 class TopicIndex(Generic[T]):
-    """It must not change while one of its iterators is in use."""
+    """A collection of objects that is sorted by MQTT topic, and can be searched with a topic filter.
+
+    Do not change it while iterating over it.
+    """
 
     def __init__(self) -> None:
         self._chunks: list[list[T]] = []
@@ -33,7 +42,7 @@ class TopicIndex(Generic[T]):
         return chain.from_iterable(self._chunks)
 
     def get(self, topic: str) -> T | None:
-        """Return the value of a topic."""
+        """Return the object that is stored under exactly this topic, or None."""
         found = self._first_from(topic)
         return found if found and found.topic == topic else None
 
@@ -52,7 +61,7 @@ class TopicIndex(Generic[T]):
             self._lasts.insert(at, chunk[middle - 1].topic)
 
     def remove(self, topic: str) -> None:
-        """Remove an existing value."""
+        """Remove the object that is stored under this topic. The topic must be in the index."""
         at = bisect_left(self._lasts, topic)
         chunk = self._chunks[at]
         del chunk[bisect_left(chunk, topic, key=_topic_of)]
@@ -62,16 +71,19 @@ class TopicIndex(Generic[T]):
             del self._chunks[at], self._lasts[at]
 
     def matching(self, pattern: str) -> Iterator[T]:
-        """Yield the values of the topics that a filter matches."""
+        """Yield the stored objects whose topics match the MQTT topic filter `pattern`."""
         found = self._below("", pattern.split("/"))
-        return (each for each in found if not each.topic.startswith("$")) if pattern[0] in "+#" else found
+        return (value for value in found if not value.topic.startswith("$")) if pattern[0] in "+#" else found
 
     def _below(self, prefix: str, levels: list[str]) -> Iterator[T]:
-        """Yield the values of the topics that continue a prefix of whole levels with these ones."""
+        """Yield the stored objects whose topics start with `prefix` and then match the rest of a filter.
+
+        `prefix` consists of whole topic levels. `levels` has the filter's remaining levels.
+        """
         level, *rest = levels
         may_end = rest in ([], ["#"])
         if level == "#":
-            yield from takewhile(lambda each: each.topic.startswith(prefix), self._all_from(prefix))
+            yield from takewhile(lambda entry: entry.topic.startswith(prefix), self._all_from(prefix))
         elif level == "+":
             start = prefix
             while (found := self._first_from(start)) and found.topic.startswith(prefix):

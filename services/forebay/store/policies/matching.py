@@ -1,4 +1,7 @@
-"""Finds the policy for a name, with one pass over the name for many patterns."""
+"""Finds the policies whose patterns match a queue or exchange name.
+
+Many patterns are matched together, in one pass over the name.
+"""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -10,7 +13,7 @@ from forebay.api.v1alpha1 import PolicyTarget, StorePolicy, StorePolicySpec
 from forebay.runtime.errors import FieldError
 
 SET_BYTES = 1 << 20
-"""Memory for the patterns that are matched together."""
+"""Maximum bytes of memory for one set of patterns that are matched together."""
 PATTERN_BYTES = 128 << 10
 
 
@@ -21,11 +24,11 @@ class Policy:
     name: str
     spec: StorePolicySpec
     settings: Settings
-    """Those for queues."""
+    """The settings that the policy applies to queues."""
 
     @classmethod
     def of(cls, resource: StorePolicy) -> "Policy":
-        """Convert a resource. Raises `FieldError`."""
+        """Build a policy from a StorePolicy resource. Raises `FieldError` if a pattern is too complex."""
         spec = resource.spec
         for field, pattern in (("pattern", spec.pattern), ("exclude", spec.exclude)):
             if pattern and not _compile([pattern], PATTERN_BYTES):
@@ -37,24 +40,27 @@ class Policy:
 
     @property
     def definition(self) -> dict[str, object]:
-        """Its settings under RabbitMQ's keys."""
+        """The policy's settings under RabbitMQ's keys."""
         alternate = self.spec.alternate_exchange
         return to_definition(self.settings) | ({} if alternate is None else {"alternate-exchange": alternate})
 
     @property
     def source(self) -> str:
-        """Its name as the source of a setting."""
+        """The text that shows users that a setting comes from this policy, such as "policy NAME"."""
         return f"operator policy {self.name}" if self.spec.operator else f"policy {self.name}"
 
 
 class PolicyMatcher:
-    """The policies of one virtual host."""
+    """Finds which of one virtual host's policies apply to a queue or exchange."""
 
     def __init__(self, policies: Sequence[Policy]) -> None:
-        self._policies = sorted(policies, key=lambda each: (-each.spec.priority, each.name))
-        patterns = [each.spec.pattern for each in self._policies]
+        self._policies = sorted(policies, key=lambda policy: (-policy.spec.priority, policy.name))
+        patterns = [policy.spec.pattern for policy in self._policies]
         self._exclusions: dict[int, int] = {}
-        """The position of a policy's `exclude` among the patterns, by that of its `pattern`."""
+        """For each policy with an `exclude` pattern, that pattern's index in the list of all patterns.
+
+        The key is the index of the policy's main `pattern`.
+        """
         for position, policy in enumerate(self._policies):
             if policy.spec.exclude:
                 self._exclusions[position] = len(patterns)
@@ -62,7 +68,10 @@ class PolicyMatcher:
         self._sets = list(_compile_in_parts(patterns, 0))
 
     def find(self, name: str, kind: PolicyTarget) -> list[Policy]:
-        """Return the ordinary policy of an object and then its operator policy, as far as it has them."""
+        """Return the policies that apply to a queue or exchange: its ordinary policy, then its operator policy.
+
+        Either may be absent.
+        """
         text = name.encode(errors="replace")
         matched = {first + at for first, patterns in self._sets for at in patterns.Match(text) or ()}
         found: dict[bool, Policy] = {}
@@ -75,7 +84,10 @@ class PolicyMatcher:
 
 
 def _compile_in_parts(patterns: Sequence[str], first: int) -> Iterator[tuple[int, re2.Set]]:
-    """Yield sets that fit in `SET_BYTES`, each with the position of its first pattern."""
+    """Compile regular expressions into RE2 sets that each fit in `SET_BYTES` of memory.
+
+    Yield each set with the index of its first pattern, counting from `first`.
+    """
     if compiled := _compile(patterns, SET_BYTES):
         yield first, compiled
     else:

@@ -8,20 +8,23 @@ from forebay.api.queue_settings import POLICY_SETTINGS, QueueSetting, Settings
 
 
 class Source(NamedTuple):
-    """The settings that one definition states."""
+    """The queue settings that come from one place, such as the queue itself, a policy or the defaults."""
 
     name: str
     settings: Settings
 
 
 def resolve(own: Source, policies: Sequence[Source], defaults: Source, *, quorum: bool) -> dict[str, Source]:
-    """Return the source that decides each stated setting. An operator policy is the last of `policies`."""
+    """Decide, for each setting, whether the queue's own value, a policy's or the default applies.
+
+    Return the winning source by attribute name. An operator policy must be the last of `policies`.
+    """
     ranked = [own, *reversed(policies)]
     decided = {}
     for setting in POLICY_SETTINGS:
-        if candidates := [each for each in ranked if setting.attribute in each.settings]:
+        if candidates := [source for source in ranked if setting.attribute in source.settings]:
             if quorum and setting.attribute == "overflow":  # RabbitMQ's one exception
-                candidates.sort(key=lambda each: each is own)
+                candidates.sort(key=lambda source: source is own)
             decided[setting.attribute] = _strictest(setting, candidates) if setting.policy == "limit" else candidates[0]
         elif setting.attribute in defaults.settings:
             decided[setting.attribute] = defaults
@@ -29,7 +32,7 @@ def resolve(own: Source, policies: Sequence[Source], defaults: Source, *, quorum
 
 
 def is_unlimited(attribute: str, value: Any) -> bool:
-    """Return whether the value of a limit lifts it."""
+    """Return whether this value of a limit setting means "no limit"."""
     return value is None or (attribute in ("delivery_limit", "ack_timeout_ms") and not value)
 
 

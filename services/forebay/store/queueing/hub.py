@@ -1,10 +1,13 @@
-"""The queue hub: owns all queues of a store, and serves publishers, consumers and configuration changes.
+"""Owns all queues of a Store, and handles publishers, consumers and configuration changes.
 
-- A queue that leaves the configuration is detached, and keeps its files. Only `erase` deletes them.
-- A queue that cannot be opened is retried while the others run. If the references to bodies have to be recounted, no
-  disk space is reclaimed in that run of the Store, because the queue may refer to any body.
-- Dead letters wait while the configuration changes or the hub closes, because their targets may be briefly absent.
-- `last_number` fails while a queue is not running or too few replicas are in sync. Its answer counts as a confirm.
+- A queue that is removed from the configuration is detached: it is closed, but its files stay on disk. Only `erase`
+  deletes them.
+- A queue that cannot be opened is retried while the others run. If the Store has to recount the references to message
+  bodies at that start, it reclaims no disk space until it restarts, because the unopened queue may refer to any body.
+- Dead letters wait while the configuration changes or the hub closes, because their target queues may be briefly
+  absent.
+- A publisher treats the result of `last_number` as a confirm of its messages up to that number. The call therefore
+  fails while a queue is not running. If it finds a number, it also fails while too few replicas are in sync.
 """
 
 import asyncio
@@ -63,9 +66,9 @@ log = structlog.stdlib.get_logger(__name__)
 TICK_SECONDS = 2.5
 """Interval between checks of rates, memory and disk."""
 PROCESS_SECONDS, PUBLISHING_SECONDS = 0.1, 0.025
-"""Interval between checks of the process's size, and the same while publishers can make it grow quickly."""
+"""Seconds between checks of the process's size: normally, and while publishers can make it grow quickly."""
 PRELOAD_MESSAGES = 4096
-"""Messages that all queues together load while they open, if there is enough memory."""
+"""Total number of messages that the queues load from disk while they open, if there is enough memory."""
 MIN_PRELOAD = 4
 
 
@@ -85,7 +88,11 @@ class QueueHub:
         minimum: MinimumReplicas,
         on_blocked: Callable[[str], None],
     ) -> None:
-        """Publishers get confirms only while `minimum` is met. `on_blocked` receives `blocked` after each change."""
+        """Create the hub that owns the queues in `storage`.
+
+        Publishers get confirms only while as many replicas are in sync as `minimum` requires. `on_blocked` is called
+        whenever the reason for blocking publishers changes, with the new reason or "".
+        """
         self.listeners = QueueListeners()
         self.loop_pass = LoopPass()
         self._on_blocked = on_blocked
@@ -95,7 +102,10 @@ class QueueHub:
         self._alarms = alarms
         self._minimum = minimum
         self._full = {False: "", True: ""}
-        """The disk error of the other queues' commits, and of the temporary queues'."""
+        """The current disk-full errors, or "" where there is none.
+
+        The key True is for the temporary queues, and False for all other queues.
+        """
         self._blocked = ""
         self.memory = MemoryControl(MemoryShares.of(spec), process, clock, self._check_resources)
         self._committer = GroupCommitter(
@@ -117,14 +127,21 @@ class QueueHub:
         deletions = {reason: NoticeLog(event, clock.monotonic) for reason, event in DELETIONS.items()}
         self._links = HubLinks(self.letters.forward, self.moves, self.router.topology, hooks, self.listeners, deletions)
         self.unmanaged: set[str] = set()
-        """UIDs of the queues from `add`, which `apply` leaves alone unless it lists them."""
+        """UIDs of the queues that were started with `add`, rather than from the Store's configuration.
+
+        Applying a configuration leaves these queues running. If it lists one of them, that queue is removed from this
+        set and is managed by the configuration from then on.
+        """
         self._bindings: list[Binding] = []
         self._queues: dict[str, QueueProcess] = {}
-        """By UID."""
+        """All configured and added queues, by UID."""
         self._detached: dict[str, StoredQueue] = {}
-        """Cache for `inspect`: a detached queue does not change."""
+        """Cached results of `inspect`, by UID, for queues that are still on disk but no longer configured.
+
+        Such a queue is closed, so its contents cannot change.
+        """
         self._lifecycle = asyncio.Lock()
-        """Keeps `apply`, `inspect` and `erase` from opening the same directory at once."""
+        """Lock that keeps the methods `apply`, `inspect` and `erase` from opening one queue's directory at once."""
         self._publishers: dict[HubPublisher, None] = {}
         self._running: list[asyncio.Task[None]] = []
         self._apply_settings(spec)
@@ -201,7 +218,7 @@ class QueueHub:
         return bool(self._full[False])
 
     def held_up(self) -> set[str]:
-        """Return the uids of the queues that could not be detached until the disk has space."""
+        """Return the UIDs of the queues that cannot be closed until the disk has space."""
         if not self.disk_full:
             return set()
         running = ((uid, process.live) for uid, process in self._queues.items() if process.live)
@@ -209,7 +226,7 @@ class QueueHub:
 
     @property
     def intake(self) -> Intake:
-        """The budget within which Publish streams read."""
+        """The memory budget for the requests that Publish streams read."""
         return self.memory.intake
 
     def publisher(self, wake: Callable[[], None]) -> HubPublisher:
@@ -243,10 +260,10 @@ class QueueHub:
         return f"its {size} bytes exceed the limit of {limit}: split it, or raise {field} of the Store"
 
     async def last_number(self, publisher: str) -> int | None:
-        """Return the highest number that a queue has durably accepted from a publisher, or None."""
+        """Return the highest sequence number that a queue has durably accepted from a publisher, or None."""
         name = publisher.encode()
         # A queue that is not running raises an error, since it may hold the highest number.
-        known = [each for each in self.served() if not each.live or each.live.deduplication.highest(name) is not None]
+        known = [q for q in self.served() if not q.live or q.live.deduplication.highest(name) is not None]
         numbers = await asyncio.gather(*(process.last_number(name) for process in known))
         highest = max((number for number in numbers if number is not None), default=None)
         # The publisher will not send that message again, so the answer counts as a confirm.
@@ -255,7 +272,7 @@ class QueueHub:
         return highest
 
     def minimum_changed(self) -> None:
-        """Block or release the publishers, after a change of the `MinimumReplicas`."""
+        """Block or unblock publishers, after the Store has lost or regained its minimum of in-sync replicas."""
         self._update_blocked()
         for publisher in [*self._publishers]:
             publisher.wake()
@@ -265,7 +282,10 @@ class QueueHub:
         return wall_ms(self._clock)
 
     async def resend(self, queue: QueueProcess, source: str, count: int) -> pb.ResendResponse:
-        """Resend leading letters that were set aside: those of the queue `source` or, if that is empty, all."""
+        """Resend messages from the head of a queue of undeliverable dead letters.
+
+        A non-empty `source` selects those from one queue.
+        """
         return await queue.resend(count, partial(self.letters.resend, queue.spec, source))
 
     # Inspection
@@ -279,24 +299,24 @@ class QueueHub:
         return _statuses(self.served())
 
     def served(self) -> Iterable[QueueProcess]:
-        """Return the configured queues, and those of the others that have a name that clients can use."""
-        shown = (each for each in self.router.internal.values() if each.spec.delays or each.spec.sets_aside)
+        """Return the configured queues, and all other queues that clients can address by name."""
+        shown = (queue for queue in self.router.internal.values() if queue.spec.delays or queue.spec.sets_aside)
         named = {*self.router.queues.values(), *shown}
-        return (each for uid, each in self._queues.items() if uid not in self.unmanaged or each in named)
+        return (queue for uid, queue in self._queues.items() if uid not in self.unmanaged or queue in named)
 
     def check_progress(self) -> None:
-        """See `DeliveryDispatcher.check_progress`."""
+        """Sample the progress of every running queue, to detect stalls."""
         for process in self._queues.values():
             if process.live:
                 process.live.dispatcher.check_progress()
 
     def unhealthy_queues(self) -> Sequence[pb.QueueStatus]:
-        """Like `list`, but omit queues without a crash, a loss or blocked dead letters."""
+        """Return the status of the queues that report a problem, such as a crash or lost messages."""
         return _statuses(process for process in self._queues.values() if process.unhealthy)
 
     def hanging_queues(self) -> Sequence[pb.QueueStatus]:
-        """Like `list`, but only the queues whose consumers may be stuck."""
-        return _statuses(each for each in self._queues.values() if each.live and each.live.dispatcher.may_hang)
+        """Return the status of the queues whose consumers may be stuck."""
+        return _statuses(q for q in self._queues.values() if q.live and q.live.dispatcher.may_hang)
 
     def snapshot(self) -> StoreSnapshot:
         """Return the current store-wide statistics."""
@@ -323,7 +343,7 @@ class QueueHub:
         )
 
     def spec_of(self, uid: str) -> QueueSpec | None:
-        """Return the settings of a queue, unless it is detached or deleted."""
+        """Return the settings of the queue with this UID, or None if the hub has closed or deleted that queue."""
         process = self._queues.get(uid)
         return process.spec if process else None
 
@@ -371,7 +391,7 @@ class QueueHub:
         return processes
 
     def set_name(self, name: str, process: QueueProcess | None) -> None:
-        """Make a name refer to a queue from `add`, or to none."""
+        """Make a queue that was started with `add` reachable under `name`. With None, remove that name."""
         if process is None:
             del self.router.queues[name]
         else:
@@ -379,7 +399,7 @@ class QueueHub:
         self.router.topology.changed()
 
     async def remove(self, process: QueueProcess) -> None:
-        """Detach a queue from `add` that has no name any more."""
+        """Stop and close a queue that was started with `add`, after its name has been removed."""
         spec = process.spec
         await process.detach()
         del self._queues[spec.uid]
@@ -403,7 +423,7 @@ class QueueHub:
         return self._temporary_committer
 
     def _must_close(self, uid: str, wanted: QueueSpec | None) -> bool:
-        """Return whether a queue is no longer listed, or has failed to open and gets other settings to try."""
+        """Return whether to close a queue: it is no longer configured, or failed to open and has new settings."""
         process = self._queues[uid]
         return wanted is None or (process.backing is None and wanted != process.spec)
 
@@ -412,11 +432,11 @@ class QueueHub:
         return self._storage.stored()
 
     def is_stored(self, uid: str) -> bool:
-        """Return whether `stored` lists a queue."""
+        """Return whether the queue with this UID has a directory on disk, whether or not it is running."""
         return self._storage.has(uid)
 
     async def inspect(self, uid: str) -> StoredQueue:
-        """Return what a running or detached queue holds.
+        """Return the message count and size of a queue that is running, or is on disk but no longer configured.
 
         Raises `NotFoundError` for an unknown uid, and `UnavailableError` for a queue that is crashed or unreadable.
         """
@@ -440,7 +460,9 @@ class QueueHub:
         return stored
 
     async def erase(self, uid: str) -> None:
-        """Delete a detached queue, on the mirrors too. An unknown uid is ignored.
+        """Delete the data of a queue that is no longer configured, from this pod and its mirrors.
+
+        An unknown `uid` is ignored.
 
         Raises `FailedPreconditionError` if the queue is configured.
         """
@@ -491,7 +513,7 @@ class QueueHub:
         self.retry_dead_letters()
 
     def retry_dead_letters(self) -> None:
-        """End the pauses of all waiting dead letters."""
+        """Retry the waiting dead letters of all queues now, without waiting for their back-off to end."""
         for process in self._queues.values():
             if process.live and process.live.core.dead_lettering:
                 process.live.dead_letters.retry_now()
@@ -501,7 +523,7 @@ class QueueHub:
         for name in [name for name, process in queues.items() if process.spec.uid not in self.unmanaged]:
             del queues[name]
         queues.update({process.spec.name: process for process in reversed(configured)})
-        old, self._bindings = self._bindings, [each for process in configured for each in _bindings(process.spec)]
+        old, self._bindings = self._bindings, [route for process in configured for route in _bindings(process.spec)]
         self.router.topology.rebind(old, self._bindings)
         self.router.topology.changed()
 
@@ -532,7 +554,7 @@ class QueueHub:
             self._update_blocked()
 
     def _check_resources(self) -> None:
-        """Update rates and memory targets, and evaluate the alarms."""
+        """Measure memory use and free disk space, adjust the memory limits, and raise or clear the alarms."""
         self._alarms.check(self.memory.check(), self._storage.disk.free_bytes())
         self._storage.limit_unsaved(self.memory.present.unsaved)
         self._update_blocked()
@@ -550,7 +572,10 @@ class QueueHub:
 
     # Shutdown
     def prepare_handover(self) -> None:
-        """On a primary, stop delivering, and record that with the next commit."""
+        """Prepare a primary to hand over to a mirror: stop delivering, and record that in each queue.
+
+        The record is written by the next commit.
+        """
         if self._followers:
             self._followers.stop_leading()
             for process in self._queues.values():
@@ -592,7 +617,7 @@ def fsync_policy(spec: StoreSpec) -> FsyncPolicy:
 
 
 def _statuses(processes: Iterable[QueueProcess]) -> list[pb.QueueStatus]:
-    return [process.status() for process in sorted(processes, key=lambda each: each.spec.name)]
+    return [process.status() for process in sorted(processes, key=lambda process: process.spec.name)]
 
 
 def _change(process: QueueProcess, queue: QueueSpec) -> dict[str, FieldViolation]:

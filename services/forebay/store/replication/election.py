@@ -1,13 +1,16 @@
 """Decides which replicas may become the primary without losing a confirmed message. No I/O.
 
-Only a member of the in-sync set has every confirmed message. The cases:
+Only an in-sync replica has every confirmed message, and the Kubernetes Lease lists those replicas. The special cases
+are:
 
-- If the Lease is missing or outdated, every pod must answer, because a silent pod could have the latest messages. The
-  replica with the highest position then supplies the in-sync set.
-- If the replicas belong to different clusters, only those of the Lease's cluster count. Without it, none is elected.
-- A member is suspect if its write-ahead log ends in a torn write, or after a reboot with a relaxed `fsync.mode`. It is
-  elected only if all members answer, and none is intact or catching up, because those may hold what it has lost.
-- If all members answer and all are damaged, the one with the most messages goes on with what it has.
+- The Lease is missing or outdated. Every pod must then answer, because any of them could have the latest messages. The
+  list of in-sync replicas is taken from the replica that has stored the most recent change.
+- The replicas have different cluster IDs, so their data has no common history. Only those with the Lease's cluster ID
+  count. Without a valid Lease, no replica is elected.
+- An in-sync replica may have lost its latest writes, because its write-ahead log ends in a torn write, or it rebooted
+  with a relaxed `fsync.mode`. It is elected only if all in-sync replicas answer, and none of them is intact or catching
+  up. Such a replica could still have the lost writes.
+- All in-sync replicas answer, and all are damaged. The one with the most messages is elected.
 """
 
 from collections.abc import Collection, Iterable, Sequence
@@ -23,23 +26,32 @@ class Decision(NamedTuple):
     """The outcome of an election."""
 
     eligible: tuple[str, ...] = ()
-    """The replicas that hold every confirmed message, the best first."""
+    """The replicas that may be elected, the best first. Unless `damaged` is set, they hold every confirmed message."""
     floor: Position = Position()
-    """A position that all of them have stored."""
+    """A position in the replication stream up to which every eligible replica has stored all changes."""
     by_lease: bool = False
-    """The Lease was used. Otherwise it is missing or outdated, and all replicas were compared."""
+    """Whether the in-sync replicas were determined from the Kubernetes Lease.
+
+    If the Lease is missing or outdated, they are determined by comparing all replicas instead.
+    """
     problem: str = ""
-    """Reason why none is eligible; empty if there already is a primary."""
+    """The reason why no replica can be elected as the primary.
+
+    It is empty if a replica is eligible, or if there already is a primary.
+    """
     damaged: bool = False
-    """No replica is intact. The eligible one goes on with what it has."""
+    """Whether all in-sync replicas are damaged, so that one is elected despite its lost messages."""
 
 
 def decide(lease: LeaseState, replicas: Sequence[pb.ReplicaStatus], pods: Collection[str]) -> Decision:
-    """Decide from the Lease and the replicas that answered. `pods` are the names of all configured pods."""
+    """Decide which replicas may become the primary, from the Lease and the statuses that pods reported.
+
+    `pods` are the names of all configured pods.
+    """
     if any(replica.primary for replica in replicas):
         return Decision()
-    listed = [each for each in replicas if (each.state.cluster == lease.cluster if lease.cluster else each.has_data)]
-    if lease.members and listed and all(each.state.position.epoch <= lease.epoch for each in listed):
+    listed = [r for r in replicas if (r.state.cluster == lease.cluster if lease.cluster else r.has_data)]
+    if lease.members and listed and all(r.state.position.epoch <= lease.epoch for r in listed):
         # A checkpoint may know of a removal that a restored Lease does not.
         latest = _latest(listed).state
         known = latest.in_sync.members if Position.of(latest.position) > lease.floor else ()
@@ -49,18 +61,22 @@ def decide(lease: LeaseState, replicas: Sequence[pb.ReplicaStatus], pods: Collec
 
 
 def _compare(replicas: Sequence[pb.ReplicaStatus], pods: set[str]) -> Decision:
-    """Decide without the Lease. Any pod that does not answer could be the only one with the latest messages."""
-    used = [each for each in replicas if each.state.cluster or each.has_data]
+    """Choose the replicas that may become the primary when the Lease is missing or outdated.
+
+    The choice is made by comparing their states. Every pod must have answered, because a pod that has not could be the
+    only one with the latest messages.
+    """
+    used = [replica for replica in replicas if replica.state.cluster or replica.has_data]
     latest = _latest(used or replicas)
     # A volume that was restored under another name lists pods that no longer exist.
     record = latest.state.in_sync if latest.name in latest.state.in_sync.members else pb.ReplicaSetRecord()
     if absent := _absent(pods.union(record.members), replicas):
         return Decision(problem=f"without a valid Lease all replicas must be compared, and {absent} did not answer")
     if not used:
-        return Decision((min(replicas, key=lambda each: (not each.available, each.name)).name,))
-    identified = [each for each in used if each.state.cluster or not each.state.damaged]
-    if len({each.state.cluster or each.name for each in identified}) > 1:
-        names = _names(each.name for each in identified)
+        return Decision((min(replicas, key=lambda replica: (not replica.available, replica.name)).name,))
+    identified = [replica for replica in used if replica.state.cluster or not replica.state.damaged]
+    if len({replica.state.cluster or replica.name for replica in identified}) > 1:
+        names = _names(replica.name for replica in identified)
         return Decision(problem=f"the data of {names} is not known to be of one cluster")
     return _choose(used, record.members or [latest.name], Position.of(record.floor), replicas)
 
@@ -68,46 +84,49 @@ def _compare(replicas: Sequence[pb.ReplicaStatus], pods: set[str]) -> Decision:
 def _choose(
     cluster: Sequence[pb.ReplicaStatus], members: Sequence[str], floor: Position, answered: Sequence[pb.ReplicaStatus]
 ) -> Decision:
-    """Rank the in-sync replicas that are intact."""
-    intact = [each for each in cluster if each.name in members and not _defect(each, floor)]
-    if certain := [each for each in intact if not each.state.suspect]:
+    """Return the election's decision: the eligible in-sync replicas, best first, or why there are none."""
+    intact = [replica for replica in cluster if replica.name in members and not _defect(replica, floor)]
+    if certain := [replica for replica in intact if not replica.state.suspect]:
         intact = certain
     elif intact:
         # A member that was being repaired cannot be elected, but still holds what these may have lost.
-        repairing = [each.name for each in cluster if each.name in members and each.state.incomplete]
+        repairing = [r.name for r in cluster if r.name in members and r.state.incomplete]
         if others := _absent(members, answered) or _names(repairing):
-            names = _names(each.name for each in intact)
+            names = _names(replica.name for replica in intact)
             return Decision(problem=f"{names} may have lost data that {others} may still hold")
     if not intact:
-        copies = sorted((each for each in cluster if each.name in members), key=lambda each: each.name)
-        if copies and all(_is_only_damaged(each, floor) for each in copies) and not _absent(members, answered):
-            best = max(copies, key=lambda each: (each.messages, _position(each)))
+        copies = sorted((r for r in cluster if r.name in members), key=lambda replica: replica.name)
+        if copies and all(_is_only_damaged(r, floor) for r in copies) and not _absent(members, answered):
+            best = max(copies, key=lambda replica: (replica.messages, _position(replica)))
             return Decision((best.name,), floor, damaged=True)
-        defects = {each.name: "has an empty or unrelated volume" for each in answered}
-        defects |= {each.name: _defect(each, floor) for each in cluster}
+        defects = {replica.name: "has an empty or unrelated volume" for replica in answered}
+        defects |= {replica.name: _defect(replica, floor) for replica in cluster}
         reasons = ", ".join(f"{name} {defects.get(name, 'did not answer')}" for name in members)
         return Decision(problem=f"no in-sync replica is usable: {reasons}")
-    by_name = sorted(intact, key=lambda each: each.name)
-    ranked = sorted(by_name, key=lambda each: (_position(each), each.verified, each.available), reverse=True)
+    by_name = sorted(intact, key=lambda replica: replica.name)
+    ranked = sorted(
+        by_name, key=lambda replica: (_position(replica), replica.verified, replica.available), reverse=True
+    )
     # Each of them has every confirmed message, so a working disk counts for more than the position.
-    too_slow = max(FAILING_SECONDS, FASTER * min(each.sync_seconds for each in intact))
-    ranked.sort(key=lambda each: each.sync_seconds >= too_slow)
-    return Decision(tuple(each.name for each in ranked), floor)
+    too_slow = max(FAILING_SECONDS, FASTER * min(replica.sync_seconds for replica in intact))
+    ranked.sort(key=lambda replica: replica.sync_seconds >= too_slow)
+    return Decision(tuple(replica.name for replica in ranked), floor)
 
 
 def has_faster_successor(lease: LeaseState, mirrors: Sequence[pb.ReplicaStatus], sync_seconds: float) -> bool:
-    """Return whether one of these mirrors could be elected, and has a much faster disk than the primary's."""
+    """Return whether one of these mirrors could become the primary, and has a much faster disk.
+
+    `sync_seconds` is the time that the current primary's disk takes to sync.
+    """
     if not (mirrors and lease.members):
         return False
     decision = decide(lease, mirrors, lease.members)
     eligible = () if decision.damaged else decision.eligible
-    return any(
-        each.name in eligible and each.available and each.sync_seconds * FASTER <= sync_seconds for each in mirrors
-    )
+    return any(m.name in eligible and m.available and m.sync_seconds * FASTER <= sync_seconds for m in mirrors)
 
 
 def risks(own: pb.ReplicaStatus, replicas: Sequence[pb.ReplicaStatus], pods: Collection[str]) -> list[str]:
-    """Describe what may be lost if a replica is promoted although it is not eligible."""
+    """Return warnings about the data that may be lost if the replica `own` is forced to become primary."""
     found = []
     if defect := _defect(own, Position()):
         found.append(f"{own.name} {defect}: it may lack any message.")
@@ -143,11 +162,11 @@ def _position(replica: pb.ReplicaStatus) -> Position:
 
 
 def _latest(replicas: Sequence[pb.ReplicaStatus]) -> pb.ReplicaStatus:
-    return max(replicas, key=lambda each: (_position(each), not _defect(each, Position()), each.name))
+    return max(replicas, key=lambda replica: (_position(replica), not _defect(replica, Position()), replica.name))
 
 
 def _absent(names: Iterable[str], answered: Sequence[pb.ReplicaStatus]) -> str:
-    return _names(set(names).difference(each.name for each in answered))
+    return _names(set(names).difference(replica.name for replica in answered))
 
 
 def _names(names: Iterable[str]) -> str:

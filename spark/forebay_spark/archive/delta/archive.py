@@ -27,7 +27,10 @@ log = logging.getLogger(__name__)
 
 
 class DeltaArchive:
-    """A Delta table. The constructor creates it if necessary, and applies the options."""
+    """An archive of queue messages that is stored as a Delta table.
+
+    The constructor creates the table if necessary, and applies the job's table options to it.
+    """
 
     def __init__(self, destination: Destination, options: TableOptions, sources: Collection[Source]) -> None:
         self._destination = destination
@@ -57,38 +60,51 @@ class DeltaArchive:
 
     @property
     def found_gaps(self) -> Collection[Gap]:
-        """The gaps that other engines have caused, as far as this run has recorded them."""
+        """The losses of archived data (gaps) that this run has recorded because another engine undid a commit."""
         return self._commits.audit.found_gaps
 
     def begin_round(self, sources: Collection[Source], seconds: float) -> None:
-        """Gather the batches of these sources in one commit."""
+        """Start a pass over the queues, in which their batches of messages share one Delta commit.
+
+        The commit waits up to `seconds` for a batch from each of `sources`. This method also schedules a check for
+        earlier commits that another Delta writer has undone.
+        """
         self._commits.audit.is_due = True
         self._commits.group.expect(sources, seconds)
 
     def end_turn(self, source: Source) -> None:
-        """Stop waiting for a source."""
+        """Tell the next commit not to wait for a batch of messages from this queue.
+
+        Several queues share one Delta commit, which normally waits for a batch from each of them.
+        """
         self._commits.group.withdraw(source)
 
     @contextmanager
     def open(self, source: Source, positions: pb.GetPositionsResponse) -> Iterator[DeltaLedger]:
-        """Load a source's progress. No lock is needed, because a stale run cannot commit."""
-        others = {each.store for each in self._sources if each.queue == source.queue}
+        """Yield the object that tracks how far a queue is archived, and commits its batches.
+
+        No lock is taken, because a job with outdated progress cannot commit.
+        """
+        others = {other.store for other in self._sources if other.queue == source.queue}
         if former := self._ledgers.get(source):
             with suppress(BusyError):
                 former.check_current()  # repeats its last commits if they were overwritten
         ledger = DeltaLedger(self._commits, source, partial(self._options.rows, queue=source.queue))
-        ledger.load(lambda store, progress: store not in others and _describes(progress, positions))
+        ledger.load(lambda store, progress: store not in others and _belongs_to_queue(progress, positions))
         self._ledgers[source] = ledger
         yield ledger
 
     def maintain(self, count: Count, stopping: Callable[[], bool]) -> None:
-        """Complete the statistics, merge small files, and vacuum."""
+        """Repair overwritten commits and missing file statistics, merge small files, and vacuum the table."""
         self._commits.audit.run(thorough=True)  # a vacuum would delete the files of an overwritten commit
         self._maintenance.run(count, stopping)
 
 
 def _note_differences(queue: str, given: BodySchema, rules: TableRows) -> None:
-    """Warn if the options are behind the table's schema."""
+    """Warn if the table's schema differs from the schema `given` on the command line.
+
+    The warning lists the differences, and says that the job uses the table's schema.
+    """
     kept = [format_schema([column]) for column in rules.columns if given.columns and column not in given.columns]
     if given.time_zone not in ("", rules.time_zone):
         kept.append(f"the time zone {rules.time_zone}")
@@ -108,7 +124,10 @@ def check_table_location(destination: Destination) -> None:
 
 
 def has_commits(destination: Destination) -> bool:
-    """Return whether a table exists. A run that was killed while creating one can leave a log without a commit."""
+    """Return whether the destination has a Delta table with at least one commit.
+
+    A log directory alone is not enough, because a job may have been killed while creating the table.
+    """
     storage, log = destination.storage, destination.root / LOG
     if not is_table(storage, destination.root):
         return False
@@ -117,8 +136,13 @@ def has_commits(destination: Destination) -> bool:
     )
 
 
-def _describes(progress: Progress, positions: pb.GetPositionsResponse) -> bool:
-    """Return whether a progress certainly belongs to this queue."""
+def _belongs_to_queue(progress: Progress, positions: pb.GetPositionsResponse) -> bool:
+    """Return whether a stored record of archiving progress certainly belongs to a live queue.
+
+    `positions` is the Store's description of that queue. The record matches if it names the reader that has claimed the
+    queue for exclusive use. It also matches if it has the queue's incarnation ID, which changes when the queue is
+    restored or recreated.
+    """
     if progress.claim == positions.claimed_by:
         return True
     return bool(positions.incarnation and progress.ranges and progress.ranges.incarnation == positions.incarnation)

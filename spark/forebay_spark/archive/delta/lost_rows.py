@@ -1,4 +1,7 @@
-"""Finds the messages that a commit has taken out of a table, by comparing the positions in its files."""
+"""Finds the messages that a Delta commit has removed from a table.
+
+It compares the queue positions in the files that the commit removed with those in the files that it added.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
@@ -24,23 +27,36 @@ Positions = NDArray[np.int64]
 
 
 class LostRows(NamedTuple):
-    """Messages of one incarnation of a queue."""
+    """The messages of one queue that are missing from a table.
+
+    All belong to one incarnation of the queue, which changes when it is restored or created again.
+    """
 
     queue: str
     store: str
     incarnation: str
     messages: int
     positions: tuple[range, ...]
-    """For each priority level, a range that contains them."""
+    """For each priority level, a range of positions that contains the lost messages."""
 
     def store_in(self, record: Record) -> str | None:
-        """Return the present name of their Store, or None if the queue was never archived."""
-        same = (name for name, each in record.items() if each.ranges and each.ranges.incarnation == self.incarnation)
+        """Return the name under which a queue's progress record lists the Store of the lost messages.
+
+        The Store may have been renamed. Return None if the queue was never archived.
+        """
+        same = (
+            name
+            for name, progress in record.items()
+            if progress.ranges and progress.ranges.incarnation == self.incarnation
+        )
         return next(same, self.store if self.store in record else next(iter(record), None))
 
 
 def removed_rows(destination: Destination, entries: Iterable[Entry]) -> list[LostRows]:
-    """Return the messages that are in the removed files of a commit, and not in its added ones. Raises `OSError`."""
+    """Return the messages that a Delta commit has removed from the table.
+
+    These are the messages in the commit's removed files that none of its added files contains. Raises `OSError`.
+    """
     steps: dict[tuple[str, str], list[tuple[Positions, int]]] = defaultdict(list)
     stores = {}
     unreadable = set()
@@ -59,7 +75,9 @@ def removed_rows(destination: Destination, entries: Iterable[Entry]) -> list[Los
         except (FileNotFoundError, ArchiveError):
             unreadable.add(queue)
     found = [
-        LostRows(queue, stores[queue, each], each, *_surplus(steps[queue, each])) for queue, each in steps if queue
+        LostRows(queue, stores[queue, incarnation], incarnation, *_net_removed_positions(steps[queue, incarnation]))
+        for queue, incarnation in steps
+        if queue
     ]
     lost = [rows for rows in found if rows.messages]
     uncounted = unreadable - {"", *(rows.queue for rows in lost)}
@@ -67,7 +85,10 @@ def removed_rows(destination: Destination, entries: Iterable[Entry]) -> list[Los
 
 
 def last_receipt(destination: Destination, files: Iterable[Location]) -> datetime | None:
-    """Return the latest time of receipt in some files, or None if that is unknown. Raises `OSError`."""
+    """Return the latest receive time of the messages in these data files, or None if it is unknown.
+
+    Raises `OSError`.
+    """
     access, schema = destination.arrow_files(), pa.schema([TABLE_SCHEMA.field("timestamp")])
     times: list[datetime | None] = []
     try:
@@ -80,7 +101,11 @@ def last_receipt(destination: Destination, files: Iterable[Location]) -> datetim
 
 
 def _positions(destination: Destination, file: Location) -> Iterator[tuple[str, str, Positions]]:
-    """Yield some sorted positions at a time, after their Store and incarnation."""
+    """Yield the queue positions in a data file, as (Store, incarnation, sorted positions).
+
+    An incarnation is an ID that changes when a queue is restored or recreated. The file is read in record batches, and
+    each batch yields one tuple for each incarnation in it.
+    """
     access = destination.arrow_files()
     with open_parquet(access, access.open(), file) as parquet:
         stored = [name for name in parquet.schema_arrow.names if name.lower() in _IDENTITY.names]
@@ -93,8 +118,14 @@ def _positions(destination: Destination, file: Location) -> Iterator[tuple[str, 
                 yield part["store"][0].as_py() or "", incarnation, np.sort(part["position"].to_numpy())
 
 
-def _surplus(steps: list[tuple[Positions, int]]) -> tuple[int, tuple[range, ...]]:
-    """Count and enclose the positions at which the sum of the steps so far is positive."""
+def _net_removed_positions(steps: list[tuple[Positions, int]]) -> tuple[int, tuple[range, ...]]:
+    """Count the queue positions that a commit removed from the table more often than it added them.
+
+    Return the count, and for each priority level a range that covers those positions.
+
+    `steps` describes the net number of removals as a step function of the position. Each item is an array of positions,
+    and the amount (+1 or -1) by which the function changes at each of them.
+    """
     borders = np.concatenate([positions for positions, _ in steps])
     heights = np.concatenate([np.full(len(positions), height) for positions, height in steps])
     order = borders.argsort()

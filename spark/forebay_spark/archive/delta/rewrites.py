@@ -1,8 +1,12 @@
-"""Replaces files of a table beside other writers, for merges, backfills and deletions.
+"""Replaces data files of a Delta table with rewritten ones, while other writers may be committing.
 
-- If the table has the new files already, an earlier attempt has succeeded, and nothing is committed.
-- A rewrite is dropped if another writer has removed one of its inputs. It would double or undelete rows.
-- All rewrites are dropped after half the retention, because a vacuum may delete their files.
+File merges, backfills and row deletions all use this module. Before each attempt to commit, it checks the following:
+
+- If the table already has the new files, an earlier attempt has succeeded, and nothing is committed.
+- A rewrite is abandoned if another writer has removed one of its input files. Committing it would duplicate rows or
+  bring back deleted ones.
+- All rewrites are abandoned once half of the table's file retention period has passed, because a vacuum may delete
+  their uncommitted files.
 """
 
 import time
@@ -18,20 +22,20 @@ from forebay_spark.archive.delta.log import Revision
 from forebay_spark.archive.delta.properties import retention
 from forebay_spark.archive.files import DataFile
 from forebay_spark.archive.table import TableFile, live_paths, table_schema
-from forebay_spark.archive.tasks import SparkStoppedError
+from forebay_spark.archive.tasks import INTERRUPTIONS
 from forebay_spark.runtime.locations import Location
 
 T = TypeVar("T")
 
 
 class Rewrite(NamedTuple):
-    """Files of one queue, and those that take their place."""
+    """Some old files of one queue, and the new files that replace them."""
 
     old: Sequence[TableFile]
     new: Sequence[DataFile]
 
     def entries(self, root: Location, schema: pa.Schema, *, data_change: bool) -> Iterator[Entry]:
-        """Yield the entries of the log that make the exchange."""
+        """Yield the log entries that add the new files and remove the old ones."""
         first = self.old[0]
         for file in self.new:
             partition = (first.queue, file.date) if first.is_replaceable else first.partition
@@ -40,7 +44,11 @@ class Rewrite(NamedTuple):
 
 
 class Replacement:
-    """One commit of rewrites. Create it before their files are written."""
+    """Prepares a Delta commit that replaces some data files with rewritten ones.
+
+    Create this object before writing the new files. It measures their age from its own creation, so that it does not
+    commit files that a vacuum may delete.
+    """
 
     def __init__(self, root: Location, *, data_change: bool) -> None:
         self._root = root
@@ -49,14 +57,20 @@ class Replacement:
         self.rewrites: list[Rewrite] = []
 
     def prepare(self, table: DeltaTable) -> Revision | None:
-        """Return the change, and drop those `rewrites` of which another writer has removed a file meanwhile."""
+        """Return the Delta commit that replaces the old files with the new ones, or None if nothing is left.
+
+        Items are first removed from `rewrites` if their input files have left the table, or if their new files are so
+        old that a vacuum may delete them.
+        """
         new = {logged_path(self._root, file) for rewrite in self.rewrites for file in rewrite.new}
         old = {file.logged_path for rewrite in self.rewrites for file in rewrite.old}
         live = live_paths(table, self._root, new | old)
-        if live & new:  # its answer was lost
+        if live & new:  # an earlier attempt succeeded, but its response was lost
             return None
         in_time = time.time() - self._began < retention(table).total_seconds() / 2  # see `maintenance.vacuum`
-        self.rewrites = [each for each in self.rewrites if in_time and live >= {file.logged_path for file in each.old}]
+        self.rewrites = [
+            rewrite for rewrite in self.rewrites if in_time and live >= {file.logged_path for file in rewrite.old}
+        ]
         schema = table_schema(table)
         entries: list[Entry] = []
         for rewrite in self.rewrites:
@@ -65,12 +79,15 @@ class Replacement:
 
 
 def in_waves(items: Sequence[T], size: int, work: Callable[[Sequence[T]], None]) -> Iterator[tuple[T, Exception]]:
-    """Work on some items at a time, and yield those that fail. A wave that fails is halved, to complete the others."""
+    """Call `work` on `items` in groups of `size`, and yield each item that fails, with its error.
+
+    A group that fails is split in half and retried, until the failing items are isolated.
+    """
     for start in range(0, len(items), size):
         wave = items[start : start + size]
         try:
             work(wave)
-        except SparkStoppedError:
+        except INTERRUPTIONS:
             raise
         except (ForebayError, OSError) as error:
             yield from in_waves(wave, -(-len(wave) // 2), work) if len(wave) > 1 else [(wave[0], error)]

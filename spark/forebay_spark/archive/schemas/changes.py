@@ -21,7 +21,7 @@ from forebay_spark.archive.progress import WORK, ArchiveError
 from forebay_spark.archive.schemas.settings import TableOptions
 from forebay_spark.archive.schemas.widening import needs_copy
 from forebay_spark.archive.table import TableFile, table_files, table_schema
-from forebay_spark.archive.tasks import MergeTask, SparkStoppedError, run_here
+from forebay_spark.archive.tasks import INTERRUPTIONS, MergeTask, run_here
 from forebay_spark.errors import OptionError
 
 if TYPE_CHECKING:
@@ -30,11 +30,17 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 DRIVER_BYTES = 8 << 20
-"""The driver widens this much itself, which is quick enough to commit between two batches of a running job."""
+"""Maximum total bytes of files that the driver rewrites itself when a column's type is widened.
+
+This amount is quick enough to rewrite and commit between two batches of the archive job. More is left to Spark tasks.
+"""
 
 
 def apply_options(destination: Destination, delta_log: DeltaLog, options: TableOptions, queues: Sequence[str]) -> None:
-    """Store a run's options in one commit. Raises `ForebayError` or `OSError`, and then has changed no column."""
+    """Apply a job's schema and table options to the Delta table's columns and properties.
+
+    All columns change in one commit. Raises `ForebayError` or `OSError`, in which case no column has changed.
+    """
     # A longer retention comes first, because it keeps vacuums from deleting the files of a slow widening.
     delta_log.set_properties(options.longer_retention)
     known = destination.storage.directories(destination.root / WORK)
@@ -53,7 +59,10 @@ def apply_options(destination: Destination, delta_log: DeltaLog, options: TableO
 
 
 def add_optional_columns(table: DeltaTable, names: set[str], written: pa.Schema) -> Revision | None:
-    """Return the commit that adds missing optional columns, under their names in `written`. Raises `OptionError`."""
+    """Return a commit that adds the optional columns in `names` to the table, or None if it has them.
+
+    They get the names that they have in `written`, the schema of the new files. Raises `OptionError`.
+    """
     schema = table_schema(table)
     wanted = [field for name, field in optional_fields(written).items() if name in names]
     for field in wanted:
@@ -64,9 +73,10 @@ def add_optional_columns(table: DeltaTable, names: set[str], written: pa.Schema)
 
 
 class Widening:
-    """Copies every file with the new types, since many readers refuse Delta's own feature for widening.
+    """Rewrites all data files of a Delta table after a column's type was widened, as from INT to BIGINT.
 
-    The copies are kept between attempts to commit, so each attempt copies only what other writers have added.
+    Delta's own type widening feature would avoid the rewrite, but many readers do not support it. If the commit must be
+    retried, the rewritten files are reused, and only the files that were added meanwhile are rewritten.
     """
 
     def __init__(self, destination: Destination) -> None:
@@ -75,8 +85,14 @@ class Widening:
         self._began = time.time()
 
     def entries(self, table: DeltaTable, schema: pa.Schema) -> list[Entry]:
-        """Return the entries that replace the files, if the schema needs that. Raises `ForebayError` or `OSError`."""
-        names = [each.name for each in table_schema(table) if needs_copy(each.type, schema.field(each.name).type)]
+        """Rewrite the table's data files if `schema` widens the type of a column, such as INT to BIGINT.
+
+        Return the Delta log entries that replace the old files with the new ones, or an empty list if no rewrite is
+        needed.
+
+        Raises `ForebayError` or `OSError`.
+        """
+        names = [old.name for old in table_schema(table) if needs_copy(old.type, schema.field(old.name).type)]
         if not names:
             return []
         root = self._destination.root
@@ -88,7 +104,7 @@ class Widening:
             log.warning("rewriting the table's %d files to widen %s", len(files), ", ".join(names))
         try:
             self._copy([file for file in files if file.location not in self._copies and file.rows != 0], schema)
-        except SparkStoppedError:
+        except INTERRUPTIONS:
             raise
         except ForebayError as error:
             raise ArchiveError(f"{subject}, so the table is unchanged: {error}") from None
@@ -112,7 +128,10 @@ def _metadata_entry(table: DeltaTable, changed: Sequence[pa.Field], properties: 
 
 
 def _merged(old: Any, new: Any) -> Any:
-    """Change a type in Delta's notation, and keep the comments and NOT NULL attributes of its fields."""
+    """Return the column type `old`, updated with the types and struct fields of `new`. Both are in Delta's JSON form.
+
+    Existing fields keep their comments and NOT NULL attributes.
+    """
     if isinstance(new, str):
         return new
     if new["type"] != "struct":

@@ -1,4 +1,4 @@
-"""Tables of the known resources, of the meaning of IDs, and of the quality of service that IDs are used with."""
+"""Tables that map numeric IDs to URIs, and record the quality of service (QoS) used with each ID."""
 
 from __future__ import annotations
 
@@ -16,15 +16,30 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.declarations.events import DeclarationKind, ResourceSpec
 
 OWN = -1
-"""Owner value for this node. Peers are identified by their slot index."""
+"""The index that stands for this node when recording which node has declared something.
+
+A peer is recorded by its index in the peer table.
+"""
 CHOSEN_RIDS = 8191
-"""Highest ID that encodes in two bytes. The search for a free ID starts in this range."""
+"""The highest resource ID that takes only two bytes on the wire.
+
+When the node first chooses an ID for a URI, it starts its search at or below this value.
+"""
 RESERVED_RIDS = 127
-"""IDs up to this are never chosen automatically. zhe programs number their resources from 1 and cannot renumber."""
+"""Resource IDs up to this value are reserved, and are never assigned automatically.
+
+Programs that use the zhe C library have fixed IDs starting at 1, and could not change them after a collision.
+"""
 WIDE_RIDS = (1 << 20) - 1
-"""Highest ID that encodes in three bytes."""
+"""The highest resource ID that takes three bytes on the wire.
+
+After `NARROW_ATTEMPTS` collisions, the node chooses another ID from the range up to this value.
+"""
 NARROW_ATTEMPTS = 4
-"""Number of collisions after which an ID is chosen from the wide range."""
+"""Number of collisions after which a resource ID is picked from a larger range.
+
+IDs in that range take three bytes on the wire instead of two.
+"""
 
 
 class Resource:
@@ -36,12 +51,14 @@ class Resource:
         self.rid = rid
         self.spec = spec
         self.holders: dict[int, float] = {}
-        """For each defining node, the time until which its definition is tentative; infinity for a local one in
-        progress.
+        """The nodes that have defined this resource ID, by peer index.
+
+        Each maps to the time at which its definition stops being tentative and becomes final. For this node, that time
+        is infinity until the peers have accepted its definition.
         """
 
     def tentative(self, now: float) -> bool:
-        """Return whether no node's definition is final yet."""
+        """Return whether this resource's definition is still provisional on every node that has defined it."""
         return all(until > now for until in self.holders.values())
 
     def agrees(self, spec: ResourceSpec) -> bool:
@@ -73,7 +90,7 @@ class ResourceTable:
         return found.spec.uri if found else ""
 
     def exactly(self, uri: str) -> list[int]:
-        """Return the IDs of exactly this URI or pattern."""
+        """Return the resource IDs that were defined for exactly this string. Wildcards are not expanded."""
         return self._by_uri.exactly(uri)
 
     def matching(self, uri: str) -> list[int]:
@@ -81,15 +98,23 @@ class ResourceTable:
         return self._by_uri.matching(uri)
 
     def durability(self, uri: str) -> Durability:
-        """Return the durability of a URI: its own if declared, or else the highest of the matching patterns."""
+        """Return how long a URI's samples are kept for late subscribers (its durability).
+
+        A durability that was declared for the URI itself takes precedence. Otherwise the highest one declared for a
+        matching pattern applies.
+        """
         for rids in (self.exactly(uri), self.matching(uri)):
-            declared = [each for rid in rids if (each := self._by_rid[rid].spec.qos.durability) is not None]
+            declared = [level for rid in rids if (level := self._by_rid[rid].spec.qos.durability) is not None]
             if declared:
                 return max(declared)
         return Durability.VOLATILE
 
     def hold(self, owner: int, rid: int, spec: ResourceSpec, until: float = -inf) -> bool:
-        """Add an owner whose compatible definition is tentative until `until`. Return whether the resource is new."""
+        """Record that the node `owner` has defined a resource, and return whether the ID was unknown before.
+
+        The definition must be compatible with any existing one for that ID. It counts as provisional until the time
+        `until`.
+        """
         resource = self._by_rid.get(rid)
         new = resource is None
         if resource is None:
@@ -101,7 +126,7 @@ class ResourceTable:
         return new
 
     def release(self, owner: int, rid: int) -> ResourceSpec | None:
-        """Remove an owner. Return the definition if that was its last owner."""
+        """Record that a node has withdrawn its definition. Return the definition if no other node has it."""
         resource = self._by_rid.get(rid)
         if resource is None or resource.holders.pop(owner, None) is None or resource.holders:
             return None
@@ -110,10 +135,11 @@ class ResourceTable:
         return resource.spec
 
     def choose(self, uri: str, rejected: Collection[int] = ()) -> int:
-        """Return an existing ID of a URI, or else a free one. `rejected` IDs mean something else to a peer.
+        """Return a numeric ID for a URI: one that it already has, or else an unused one.
 
-        The search starts at the URI's checksum, so nodes that define resources concurrently usually pick the same ID
-        for the same URI and different IDs for different URIs.
+        The IDs in `rejected` are avoided, because a peer uses them for other URIs. The search for an unused ID starts
+        at a checksum of the URI. Nodes that define resources at the same time therefore usually pick the same ID for
+        the same URI, and different IDs for different URIs.
         """
         known = [rid for rid in self._by_uri.exactly(uri) if rid not in rejected]
         if known:
@@ -128,14 +154,22 @@ class ResourceTable:
 
 
 class IdResolver:
-    """Resolves IDs to URIs. Resources are global; selections and bindings are per node unless declared global."""
+    """Translates the numeric IDs in messages to URIs or patterns.
+
+    A resource ID means the same on all nodes. The ID of a selection (a pattern) or a binding (an alias) is valid only
+    for the node that declared it, unless it was declared as global.
+    """
 
     def __init__(self) -> None:
         self.resources = ResourceTable()
         self._globals: dict[int, list[str]] = {}
 
     def uri(self, rid: int, ids: Mapping[int, str]) -> str:
-        """Return the URI of an ID used by a node whose own selections are `ids`, or "" if it is unknown."""
+        """Return the URI or pattern that a numeric ID stands for, or "" if it is unknown.
+
+        `ids` maps the IDs that are specific to the node which sent `rid`. It is searched before the IDs that all nodes
+        share.
+        """
         found = ids.get(rid)
         if found is None:
             everywhere = self._globals.get(rid)
@@ -143,11 +177,17 @@ class IdResolver:
         return found
 
     def share(self, rid: int, uri: str) -> None:
-        """Register a global ID. If it has several meanings, the oldest remaining one applies."""
+        """Record that an ID stands for a URI or pattern on all nodes.
+
+        If the same ID is recorded with several URIs, it resolves to the oldest one that has not been removed.
+        """
         self._globals.setdefault(rid, []).append(uri)
 
     def unshare(self, rid: int, uri: str) -> None:
-        """Remove one meaning of a global ID."""
+        """Remove one registration of `uri` as the meaning of the global ID `rid`.
+
+        A global ID is valid on all nodes, and may have been registered several times.
+        """
         uris = self._globals[rid]
         uris.remove(uri)
         if not uris:
@@ -155,33 +195,42 @@ class IdResolver:
 
 
 class QosUser(NamedTuple):
-    """A publisher or subscriber that uses an ID."""
+    """Identifies a publisher or subscriber that has declared a quality of service for a resource ID."""
 
     owner: int
-    """Slot index of the peer, or `OWN`."""
+    """The node that has this publisher or subscriber.
+
+    It is a peer's index in the peer table, or `OWN` for this node.
+    """
     kind: DeclarationKind
     number: Hashable = 0
-    """Distinguishes several users with the same owner and kind."""
+    """A value that tells apart several publishers, or several subscribers, on the same node."""
 
 
 class QosUsage:
-    """The QoS that each ID is used with, for checking later definitions. Users that declare no QoS are not stored."""
+    """Records the quality of service (QoS) that publishers and subscribers declare for each resource ID.
+
+    A later definition of the ID is checked against it. Those that declare no QoS are not recorded.
+    """
 
     def __init__(self) -> None:
         self._qos: dict[int, dict[QosUser, DeclaredQos]] = {}
 
     def add(self, rid: int, use: QosUser, qos: DeclaredQos) -> None:
-        """Record a use of an ID."""
+        """Record the QoS with which a publisher or subscriber uses a resource ID, if it has declared any."""
         if qos != UNSPECIFIED_QOS:
             self._qos.setdefault(rid, {})[use] = qos
 
     def remove(self, rid: int, use: QosUser) -> None:
-        """Remove a use of an ID."""
+        """Forget the quality of service that a publisher or subscriber has declared for a resource ID."""
         uses = self._qos.get(rid)
         if uses and uses.pop(use, None) and not uses:
             del self._qos[rid]
 
     def contradiction(self, rid: int, qos: DeclaredQos) -> DeclaredQos | None:
-        """Return the QoS of a user of this ID that conflicts with `qos`, if any."""
+        """Check `qos` against what the publishers and subscribers of the resource `rid` have declared.
+
+        Return the first declared quality of service that conflicts with it, or None.
+        """
         uses = self._qos.get(rid, {})
         return next((used for used in uses.values() if qos_conflict(used, qos)), None)

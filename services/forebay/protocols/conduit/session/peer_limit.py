@@ -1,7 +1,8 @@
-"""Decides whether `max_peers` leaves room for a session.
+"""Enforces `max_peers`, the limit on a node's established sessions.
 
-Only established sessions count. A full node still challenges an unknown address, because only the answer tells whether
-one of its peers has moved there. A challenge briefly opens a session at any other node, so it is not repeated.
+A node at the limit still starts a handshake with an unknown address. Only the reply shows whether the sender is new, or
+is an existing peer whose address has changed. If the sender is new, the handshake briefly opens a session on its side
+before it is refused. Refused addresses are therefore remembered, to avoid repeating that handshake.
 """
 
 from __future__ import annotations
@@ -15,13 +16,16 @@ if TYPE_CHECKING:
     from collections.abc import Hashable
 
 MIN_HANDSHAKES = 16
-"""Slots beyond the limit that even the smallest table has, for sessions that are opening or have just ended."""
+"""Minimum number of spare entries in the peer table, in addition to `max_peers`.
+
+They are used by sessions that are still opening, or that have ended but are not removed yet.
+"""
 MAX_REFUSED = 4096
-"""Addresses of refused nodes that are remembered."""
+"""Maximum number of addresses of refused nodes that are remembered."""
 
 
 class PeerLimit:
-    """A peer table, and the limit on its sessions."""
+    """Owns a node's peer table, and decides whether `max_peers` allows another session."""
 
     def __init__(self, max_peers: int) -> None:
         # All peers may change their address at once, as when their NAT restarts.
@@ -38,21 +42,28 @@ class PeerLimit:
         return sum(peer.state is PeerState.ESTABLISHED for peer in self.peers) >= self._max_peers
 
     def may_be_peer(self, address: Hashable) -> bool:
-        """Return whether an address without a session may belong to a peer that has one."""
+        """Return whether an unknown address may be a new address of a peer that already has a session."""
         if address not in self._refused:
             return True
         peer = self.peers.by_id(self._refused[address])
-        return peer is not None or any(each.suspended for each in self.peers)
+        return peer is not None or any(other.suspended for other in self.peers)
 
     def refuse(self, address: Hashable, peer_id: bytes) -> None:
-        """Record a refusal, and make room for the node's next attempt if a session is suspended."""
+        """Record that a node was refused because the limit on peers is reached.
+
+        If any sessions are suspended, the one that has been suspended the longest is ended. That makes room for the
+        refused node's next attempt.
+        """
         if peer_id:
             self._refused[address] = peer_id
         if len(self._refused) > MAX_REFUSED:
             del self._refused[next(iter(self._refused))]
-        if suspended := [each for each in self.peers if each.suspended]:
-            min(suspended, key=lambda each: each.suspended_at).expire("its slot is needed", CloseReason.OK)
+        if suspended := [peer for peer in self.peers if peer.suspended]:
+            min(suspended, key=lambda session: session.suspended_at).expire("its slot is needed", CloseReason.OK)
 
     def forget(self, address: Hashable) -> None:
-        """Forget a refusal, because a peer now uses that address."""
+        """Forget that a node at this address was refused for exceeding the peer limit.
+
+        Call this once a peer uses the address.
+        """
         self._refused.pop(address, None)

@@ -29,25 +29,38 @@ from forebay.store.queueing.publishing.pending_confirm import TooLarge
 
 TOPIC_ALIAS_MAXIMUM = 16
 MAX_CACHED_BYTES = 512
-"""A larger header is not kept for the next message, since an idle connection would hold it."""
+"""Maximum size of a PUBLISH header that is cached for the next message. An idle connection keeps that cache."""
 WAITING_BYTES = 1000
-"""Estimated memory of a step that waits for the table, without its message."""
+"""Estimated bytes of memory for one action that waits for the session's state to be written to disk.
+
+The size of the message being published is counted separately.
+"""
 MAX_COMPLETIONS_BYTES = 6 << 16
-"""One PUBCOMP for every packet identifier."""
+"""Maximum bytes of pending PUBCOMP packets, which is enough for one per packet identifier."""
 _BODY = pb.Message.BODY_FIELD_NUMBER
 _SMALL_SIZES = range(990)
-"""Packets of these sizes are within any `spec.messages.maxSize`."""
+"""The sizes in bytes for which the encoded headers of small PUBLISH packets are precomputed.
+
+Packets this small never exceed the size limit, whatever `spec.messages.maxSize` is set to.
+"""
 _BODY_HEADERS = [field_header(_BODY, size) for size in _SMALL_SIZES]
 _QOS_1_HEADERS = {1 + len(varint(size)) + size: bytes([PUBLISH | 2]) + varint(size) for size in _SMALL_SIZES}
-"""The fixed header, by the size of the whole packet."""
+"""The fixed header of each small QoS 1 PUBLISH packet, by the size of the whole packet."""
 _REMEDY = "the client may reconnect and repeat it forever, unless spec.mqtt.keepRefusedMessages is set"
 
 
 class Publishing:
-    """A `Sender`. Methods raise `MqttError` to end the connection."""
+    """Handles the messages that a client publishes on one MQTT connection.
+
+    It implements `Sender`. Methods raise `MqttError` to end the connection.
+    """
 
     independent = False
-    """A session's messages, receipts and will keep their order across its connections."""
+    """False, because this connection's publishes must be confirmed in order with those of other connections.
+
+    A client that reconnects has a new connection. Its messages, its QoS 2 state and its will message must stay in order
+    across the two connections.
+    """
 
     def __init__(
         self,
@@ -62,7 +75,10 @@ class Publishing:
         refused: RefusedMessages,
         begin: Callable[[Coroutine[Any, Any, None]], None],
     ) -> None:
-        """`begin` starts work that the connection's later packets wait for."""
+        """Set up the handling of one connection's PUBLISH packets.
+
+        The callback `begin` runs a coroutine, and makes the connection's later packets wait until it has finished.
+        """
         self.published = 0
         self._link = link
         self._context = context
@@ -74,23 +90,37 @@ class Publishing:
         self._acknowledger = acknowledger
         self._refused = refused
         self._begin = begin
-        self._last_repeat = 0
-        """The number that its latest message has there."""
+        self._last_fast_path_number = 0
+        """The number of this connection's latest message whose PUBACK the shared `Acknowledger` sends.
+
+        The `Acknowledger` numbers the messages of all connections. Comparing this with its `finished` count shows
+        whether that message is still unanswered.
+        """
         self._topology = routes.topology
         self._has_logged = False
-        """Whether the publisher may hold a message for the log, which a later one with QoS 0 must not overtake."""
+        """Whether a message of this connection may still be buffered on its way to the MQTT message log.
+
+        If so, the buffer must be flushed before a QoS 0 message is passed directly to subscribers, or that message
+        would overtake it.
+        """
         self._key = link.session.key
         self._envelope: Envelope | None = None
         self._recent = RecentRoutes()
         self._aliases: dict[int, str] = {}
         self._unconfirmed: deque[tuple[int, int]] = deque()
-        """The packet identifier and reason code of each message with QoS 0 or 1."""
+        """The client's published QoS 0 and 1 messages that are not yet stored or refused, oldest first.
+
+        Each item has the packet identifier (0 for QoS 0) and the reason code for the PUBACK.
+        """
         self._unreleased: set[int] = set()
-        """The identifiers of this connection's messages with QoS 2."""
+        """The packet identifiers of the QoS 2 messages received on this connection that await PUBREL."""
         self._completions = bytearray()
         self._completing = False
         self._waiting = self._waiting_replies = 0
-        """Messages and replies that wait for the table, and so make the later ones wait."""
+        """The number of published messages, and of replies, that wait for session state to be saved.
+
+        While any are waiting, later ones wait too, so that they stay in order.
+        """
 
     def publish(self, head: int, body: bytes) -> None:
         """Handle PUBLISH."""
@@ -120,7 +150,10 @@ class Publishing:
             self._submit(envelope, packet_id, content)
 
     def repeat(self, data: bytes) -> bool:
-        """Handle input that is exactly one small message with QoS 1 and the last one's envelope, or return False."""
+        """Publish a received packet on a fast path, and return whether that was possible.
+
+        `data` must be exactly one small QoS 1 PUBLISH packet, with the same topic and options as the previous one.
+        """
         envelope = self._envelope
         if not envelope or not envelope.is_plain or envelope.version != self._topology.version or self._waiting:
             return False
@@ -137,7 +170,7 @@ class Publishing:
         self._has_logged = True
         sender = self._acknowledger
         sender.waiting.append((self._link, packet_id, self._refuse))
-        self._last_repeat = sender.finished + len(sender.waiting)
+        self._last_fast_path_number = sender.finished + len(sender.waiting)
         content = envelope.serialized + _BODY_HEADERS[len(data) - start] + data[start:]
         self._publisher.publish(sender, envelope.message, content, envelope.targets)
         return True
@@ -150,7 +183,10 @@ class Publishing:
         return size == len(body) and self._dispatcher.retained.has(self._key.host, publish.topic)
 
     def backlog_problem(self, head: int, body: bytes) -> str:
-        """Return why a PUBLISH must wait for space in the backlogs; empty if it need not."""
+        """Return why a PUBLISH packet must wait until there is space for undelivered messages.
+
+        Return "" if it can be handled now.
+        """
         envelope = self._read_envelope(head, body)
         return self._dispatcher.space.problem(envelope.message) if envelope.qos and not envelope.denial else ""
 
@@ -184,7 +220,10 @@ class Publishing:
         return publish._replace(topic=self._aliases[alias])
 
     def _admit(self, envelope: Envelope, packet_id: int, content: bytes, payload: memoryview) -> bool:
-        """Return True, or refuse a message that is forbidden or cannot be retained."""
+        """Return whether a published message may proceed, and handle its refusal if not.
+
+        A message is refused if the client lacks permission, or if there is no room to retain it.
+        """
         if envelope.denial:
             if not self._link.client.is_current:  # Its new permissions may well allow the message.
                 raise MqttError(Reason.ADMINISTRATIVE_ACTION, "the user has changed: connect again", "USER_CHANGED")
@@ -208,14 +247,20 @@ class Publishing:
         return True
 
     def _pass_on_unretained(self, envelope: Envelope, payload: memoryview, error: MqttError) -> None:
-        """Deliver a message with QoS 0 that cannot be retained. Its client would not send it again."""
+        """Publish a QoS 0 message without its retain flag, because it cannot be retained.
+
+        Refusing it would lose it, since the client does not resend QoS 0 messages.
+        """
         self._send_refusal(PUBACK, 0, error)
         plain = self._read_envelope(envelope.head & ~RETAIN, envelope.before_id + envelope.after_id)
         content = plain.serialized + field_header(_BODY, len(payload)) + payload
         self._in_order(partial(self._submit, plain, 0, content), len(content))
 
     async def _keep(self, envelope: Envelope, packet_id: int, payload: bytes, error: MqttError) -> None:
-        """Acknowledge a refused message once it is in the queue for those."""
+        """Save a message that the client was not allowed to publish in the queue `amq.mqtt.refused`.
+
+        Then acknowledge the message to the client.
+        """
         self._intake.pin(len(payload))
         try:
             await self.drain()
@@ -231,7 +276,12 @@ class Publishing:
         self._send_refusal(PUBREC if envelope.qos == 2 else PUBACK, packet_id, error, is_kept=failure is None)
 
     def reject(self, qos: int, packet_id: int, error: MqttError, *, is_final: bool = True, drop: bool = False) -> None:
-        """Refuse a message in its turn. With `is_final`, no retry can succeed."""
+        """Refuse a published message. The reply is sent after the replies to the client's earlier messages.
+
+        A refusal cannot always be reported, for example to an MQTT 3 client. In that case, raise an error that closes
+        the connection, unless `drop` or the Store's settings allow the message to be discarded. `is_final` means that
+        resending the message can never succeed.
+        """
         drop |= is_final and self._context.settings.acknowledges_refused
         if not (drop or (packet_id and self._link.codec.version == 5 and error.code != Reason.INVALID_TOPIC)):
             raise with_remedy(error) if is_final else error
@@ -252,7 +302,10 @@ class Publishing:
         self._publisher.publish(self, envelope.message, content, targets)
 
     def _submit_transient(self, envelope: Envelope, content: bytes) -> None:
-        """Like `_submit`, for a message with QoS 0 that subscribers want."""
+        """Publish a QoS 0 message that has MQTT subscribers.
+
+        Where possible, they get it directly from memory, without it being stored in the MQTT message log.
+        """
         if envelope.skips_log:
             if self._has_logged:
                 self._publisher.flush()
@@ -268,7 +321,10 @@ class Publishing:
             self._publisher.publish(self, envelope.message, content, targets)
 
     def confirm(self, count: int, refusal: str | None) -> None:
-        """See `Sender`."""
+        """Answer the client's next `count` published messages, now that they are stored or refused.
+
+        `refusal` is None if every destination queue has stored them, and otherwise the reason why not.
+        """
         link = self._link
         replies = []
         for _ in range(count):
@@ -281,7 +337,7 @@ class Publishing:
             link.reply(b"".join(replies))
 
     def _refuse(self, head: int, packet_id: int, refusal: str) -> None:
-        """Handle the refusal of a queue."""
+        """Tell the client that a queue has refused its message, with a reason code or by disconnecting it."""
         error = MqttError(Reason.QUOTA_EXCEEDED, f"the message was refused: {refusal}", "MESSAGE_REFUSED")
         is_final = isinstance(refusal, TooLarge)
         if not packet_id or self._link.codec.version == 5 or (is_final and self._context.settings.acknowledges_refused):
@@ -290,7 +346,10 @@ class Publishing:
             self._link.finish(with_remedy(error) if is_final else error)
 
     def _send_refusal(self, head: int, packet_id: int, error: MqttError, *, is_kept: bool = False) -> None:
-        """Answer with a reason code. Version 3 has none, so its client takes that for an acknowledgement."""
+        """Tell the client that its published message is refused, by the reason code in the acknowledgement.
+
+        MQTT 3 has no reason codes, so its clients see an ordinary acknowledgement.
+        """
         link = self._link
         link.client.refused(error.reason, str(error))
         reply = link.codec.ack(head, packet_id, error.code, str(error))
@@ -342,7 +401,11 @@ class Publishing:
         self._refuse(PUBREC, receipt.packet_id, receipt.refusal)
 
     def release(self, packet_id: int) -> None:
-        """Handle PUBREL. The client may reuse the identifier after PUBCOMP, so that waits for the table."""
+        """Handle PUBREL.
+
+        In a persistent session, PUBCOMP waits until the change is durable, because the client may then reuse the
+        identifier.
+        """
         link = self._link
         self._unreleased.discard(packet_id)
         code = 0 if self._receipts.remove(link.session, packet_id) else Reason.PACKET_ID_NOT_FOUND
@@ -356,7 +419,10 @@ class Publishing:
             self._complete(b"")
 
     def _complete(self, replies: bytes) -> None:
-        """Send the PUBCOMPs that are durable, and wait for the next ones together."""
+        """Send the PUBCOMP packets in `replies`, now that the session changes that they confirm are on disk.
+
+        If more PUBCOMPs have accumulated meanwhile, schedule them to be sent after the next write of the session state.
+        """
         if replies:
             self._link.reply(replies)
         waiting = bytes(self._completions)
@@ -375,7 +441,10 @@ class Publishing:
         self._context.table.when_durable(run)
 
     def _in_order(self, step: Callable[[], None], size: int, *, durable: bool = False) -> None:
-        """Pass a message to the publisher after the earlier ones and, if `durable`, after the table's changes."""
+        """Call `step`, a function that publishes one message, after the connection's earlier messages.
+
+        If `durable` is set, the call also waits until the pending changes to session state are on disk.
+        """
 
         def run() -> None:
             self._waiting -= 1
@@ -396,16 +465,27 @@ class Publishing:
         self._when_durable(run, 0)
 
     def _after_earlier(self, action: Callable[[], None]) -> None:
-        """Call `action` when all earlier messages, of previous connections too, have their outcomes."""
+        """Call `action` once every message that the client published earlier has been stored or refused.
+
+        This includes the messages from its previous connections.
+        """
         self._in_order(partial(self._publisher.publish, OnConfirm(lambda _: action()), pb.Message(), b"", ()), 0)
 
     async def drain(self) -> None:
-        """Wait for the outcomes of the messages so far."""
-        if self._unconfirmed or self._unreleased or self._waiting or self._last_repeat > self._acknowledger.finished:
+        """Wait until every message that this connection has published so far is stored or refused."""
+        if (
+            self._unconfirmed
+            or self._unreleased
+            or self._waiting
+            or self._last_fast_path_number > self._acknowledger.finished
+        ):
             self._after_earlier((done := asyncio.Event()).set)
             await done.wait()
 
 
 def with_remedy(error: MqttError) -> MqttError:
-    """Return the error that ends a connection because of a message that can never be accepted."""
+    """Return `error` with advice added, for a connection that is closed because of a refused message.
+
+    The text warns that the client may resend the message forever, and names the setting that prevents this.
+    """
     return MqttError(error.code, f"{error}; {_REMEDY}", error.reason)

@@ -1,7 +1,8 @@
-"""Remembers what has been loaded, also after it was delivered or deleted, so that nothing is loaded twice.
+"""Records which MQTT sessions and messages have been imported from other brokers.
 
-Each request leaves one record with a digest of each of its items. Digests need no name for the source, so the states
-of several brokers, or of one broker at several times, can be loaded into one Store.
+This prevents importing an item twice, even after it has been delivered or deleted. Each import request leaves one
+record, with a hash of each of its items. Items are recognized by that hash and not by their source. One Store can
+therefore import from several brokers, or from the same broker several times.
 """
 
 import secrets
@@ -17,19 +18,25 @@ from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.records import LOADED, LOADING, LoadedRequest, PendingLoad
 
 RECORD_BYTES = 600
-"""Estimated memory of a record, without its value."""
+"""Estimated bytes of memory for the record of one load request, without its value."""
 _NUMBERS_PER_REQUEST = 1 << 20
 
 
 def digest(*parts: object, content: bytes = b"") -> int:
-    """Identify an item. In an `array`, the result has the same bytes on every processor."""
+    """Return a 64-bit hash that identifies an imported session, subscription or message.
+
+    When stored in an `array`, it has the same bytes on little-endian and big-endian processors.
+    """
     hashed = blake2b(repr(parts).encode(), digest_size=8)
     hashed.update(content)
     return int.from_bytes(hashed.digest(), sys.byteorder)
 
 
 class Ledger:
-    """Changes are stored by the next flush of the table."""
+    """Remembers which sessions, subscriptions and messages have been imported from other brokers.
+
+    Changes are written to disk at the next flush of the session table.
+    """
 
     def __init__(self, context: Context) -> None:
         self._table = context.table
@@ -43,11 +50,14 @@ class Ledger:
 
     @cached_property
     def memory_bytes(self) -> int:
-        """The memory of the records. The table must be loaded."""
-        return sum(RECORD_BYTES + LOADED.size(self._table, each) for each in self._records)
+        """Estimated bytes of memory for the records of imported items. The session table must be loaded."""
+        return sum(RECORD_BYTES + LOADED.size(self._table, record) for record in self._records)
 
     def known(self, digests: Collection[int], ids: Collection[int] = (0,)) -> set[int]:
-        """Return those of the digests that are recorded. `ids` are those of their messages."""
+        """Return those of the item hashes in `digests` that an earlier import has recorded.
+
+        `ids` are the message IDs of these items. Only the records that overlap their range are searched.
+        """
         wanted = set(digests)
         found = set[int]()
         first_id = min(ids)
@@ -58,7 +68,10 @@ class Ledger:
         return found
 
     def add(self, digests: Collection[int], ids: Collection[int] = (0,), positions: range = range(0)) -> None:
-        """Record items, and the positions of the log that hold their messages."""
+        """Record sessions, subscriptions or messages as imported, given the hashes that identify them.
+
+        `positions` is where the imported messages are stored in the MQTT message log.
+        """
         if digests:
             start, end = (positions.start, positions.stop) if positions else (0, 0)
             record = LoadedRequest(start, end, min(ids), max(ids), len(self._records))
@@ -67,19 +80,29 @@ class Ledger:
             insort(self._records, record)
 
     def precedes(self, message_id: int, is_at_least: Callable[[int], bool]) -> bool:
-        """Return whether a position holds a loaded message with a lower ID. `is_at_least` compares that position."""
-        at = bisect_left(self._records, True, key=lambda each: not is_at_least(each.end))
-        return any(is_at_least(each.start) and each.last_id < message_id for each in self._records[at : at + 1])
+        """Return whether a stored message was imported before the message with the ID `message_id`.
+
+        That is so if it was stored by an import request whose message IDs are all lower than `message_id`. The stored
+        message is identified by the callback: `is_at_least(n)` must return whether its position in the message log is n
+        or higher.
+        """
+        at = bisect_left(self._records, True, key=lambda record: not is_at_least(record.end))
+        return any(is_at_least(r.start) and r.last_id < message_id for r in self._records[at : at + 1])
 
     def refused(self, request: int) -> set[int] | None:
-        """Return the items that an unfinished attempt has refused; None if there was no such attempt."""
+        """Return which items were refused by an earlier, interrupted attempt at this import request.
+
+        The items are given by their indexes in the request. Return None if there was no such attempt.
+        """
         earlier = LOADING.get(self._table, request)
         return set(earlier.refused) if earlier else None
 
     def begin(self, request: int, refused: Collection[int]) -> Origin:
-        """Return the origin of a request's first message. It stays the same until `finish`, also across a crash.
+        """Record that an import request has begun, and return the origin for publishing its first message.
 
-        The queues thus recognize the messages that they stored just before a crash, which no record has yet.
+        The origin is a publisher name and a sequence number, by which queues detect duplicates. A retry of the request
+        gets the same origin until `finish` is called, even after a crash. Messages that were stored just before the
+        crash, but not yet recorded as imported, are thus not stored twice.
         """
         if earlier := LOADING.get(self._table, request):
             return Origin(earlier.publisher, earlier.first_number, ordered=False)
@@ -88,5 +111,8 @@ class Ledger:
         return origin
 
     def finish(self, request: int) -> None:
-        """End a request, after `add`."""
+        """Delete the note that an import request is in progress.
+
+        Call it after `add` has recorded what the request imported.
+        """
         LOADING.delete(self._table, request)

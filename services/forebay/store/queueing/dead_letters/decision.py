@@ -8,86 +8,111 @@ from forebay.store.queueing.publishing.admission import Admission
 from forebay.store.queueing.spec import QueueSpec
 
 LetterKind = Literal["held", "evicted", "abandoned", "refused", "resent"]
-"""Why letters are sent.
+"""The reason why a batch of dead letters is being sent.
 
-held: their queue has discarded them.
-evicted: they have waited for a route, and a length limit of their queue needs the room.
-abandoned: they have waited, and the target has been removed from their queue's own definition.
-refused: a full queue has not let them in, so their publisher still has them.
-resent: they were set aside, and an administrator sends them again.
+- held: their queue has discarded the messages, for example because they were rejected or have expired.
+- evicted: they were waiting for a route, but must now leave because their queue has reached its length limit.
+- abandoned: they were waiting, and the dead-letter target has since been removed from their queue's definition.
+- refused: a full queue has refused the messages, so their publisher still has them.
+- resent: they were in a queue of undeliverable dead letters, and an administrator is sending them again.
 """
 
 
 class Outcome(Enum):
-    """What happens to one letter."""
+    """What happens to one dead letter."""
 
     DELIVER = auto()
     SET_ASIDE = auto()
-    """The targets that accept it get it too."""
+    """The dead letter is stored in the queue for undeliverable dead letters.
+
+    Any target queue that has accepted it also gets a copy.
+    """
     RETURN = auto()
-    """It remains with its publisher."""
+    """The dead letter is not stored, and its publisher gets a refusal.
+
+    This happens to a new message that a full queue has refused and no dead-letter target has accepted.
+    """
     WAIT_IN_LINE = auto()
-    """It holds up the later letters of its queue."""
+    """The dead letter waits at the front, and holds up the later dead letters of its queue."""
     WAIT_FOR_ROOM = auto()
-    """A target is full or has crashed."""
+    """The dead letter waits and is retried, because a target queue is full or has crashed."""
     WAIT_FOR_ROUTE = auto()
     DROP_CYCLING = auto()
     DROP_ABANDONED = auto()
     DROP_UNWANTED = auto()
-    """It is a delayed message whose queues have been deleted."""
+    """The message is dropped, because it is a delayed message whose queues have been deleted."""
 
 
 WAITING = (Outcome.WAIT_IN_LINE, Outcome.WAIT_FOR_ROOM, Outcome.WAIT_FOR_ROUTE)
-"""No target gets such a letter yet, or each retry would give it another copy."""
+"""The outcomes in which a dead letter stays in its source queue for a retry.
+
+No target queue gets it meanwhile, because each retry would give that queue another copy.
+"""
 STAYING = (*WAITING, Outcome.RETURN)
-"""With any other outcome, the letter leaves its source."""
+"""The outcomes in which a dead letter is not forwarded: it waits for a retry, or its publisher is refused."""
 
 
 class Strategy(Enum):
-    """Which targets must accept a letter."""
+    """Which target queues must accept a dead letter."""
 
     ANY_TARGET = auto()
-    """`AtMostOnce`."""
+    """It is enough if one target queue accepts the dead letter. This implements the strategy `AtMostOnce`."""
     ALL_TARGETS = auto()
-    """`AtLeastOnce`."""
+    """Every target queue must accept the dead letter. It implements the dead-letter strategy `AtLeastOnce`."""
     ALL_IN_ORDER = auto()
-    """`AtLeastOnce`, for letters that all have the same targets."""
+    """Every target queue must accept the dead letters, in order.
+
+    It implements `AtLeastOnce` for dead letters that all have the same targets.
+    """
 
     @property
     def wait(self) -> Outcome:
-        """The outcome of a letter that has to be offered to its targets again."""
+        """The way in which a dead letter waits for a retry under this strategy.
+
+        With `ALL_IN_ORDER` it holds up later dead letters, and otherwise they may overtake it.
+        """
         return Outcome.WAIT_IN_LINE if self is Strategy.ALL_IN_ORDER else Outcome.WAIT_FOR_ROOM
 
 
 class Refusal(NamedTuple):
-    """One target's refusal of a letter."""
+    """One target queue's refusal of a dead letter."""
 
     queue: QueueSpec
     may_pass_on: bool
-    """Whether the target will try to dead-letter it in turn."""
+    """Whether the refusing queue will try to forward the message to its own dead-letter target."""
 
 
 class Answers(NamedTuple):
-    """What the targets of one letter answer."""
+    """How the target queues of one dead letter have responded to it."""
 
     targets: int
-    """Their number, without those to which the letter would cycle."""
+    """The number of target queues, not counting those in which the dead letter would form a cycle."""
     cycles: bool = False
-    """Whether it has only such targets."""
+    """Whether the dead letter would form a cycle in every one of its target queues."""
     taken: bool = False
-    """Whether a queue keeps it, or has passed it on."""
+    """Whether some target queue keeps the dead letter, or has forwarded it to its own dead-letter target."""
     refusals: Sequence[Refusal] = ()
     disposable: bool = False
-    """Whether it is a delayed message that needs no target."""
+    """Whether the message is dropped, instead of waiting for a route, if it has no target queue.
+
+    This applies to some delayed messages, which are sent like dead letters when they are due.
+    """
 
     @property
     def missed_by(self) -> list[str]:
-        """The durable queues that have refused it."""
-        return [queue.name for queue, _ in self.refusals if not (queue.temporary or _only_watches(queue))]
+        """The names of the target queues that have refused the dead letter.
+
+        Temporary queues and the queues of MQTT subscribers are left out.
+        """
+        return [queue.name for queue, _ in self.refusals if not (queue.temporary or _serves_mqtt_subscribers(queue))]
 
 
 def decide(kind: LetterKind, strategy: Strategy, answers: Answers, *, is_behind: bool = False) -> Outcome:
-    """Return the outcome of one letter. `is_behind` says whether an earlier one waits in line."""
+    """Decide whether one dead letter is delivered, kept for later or dropped.
+
+    `answers` has the responses of its target queues. `is_behind` is True if an earlier dead letter of the same queue
+    has to wait, and this one may not overtake it.
+    """
     if kind == "abandoned":
         return Outcome.DROP_ABANDONED
     if is_behind:
@@ -114,15 +139,16 @@ def collect_answers(
     disposable: Container[int] = (),
     passed_on: Container[int] = (),
 ) -> list[Answers]:
-    """Turn the admissions of each queue into the answers for each letter.
+    """Convert the target queues' decisions on a batch of dead letters into one `Answers` per dead letter.
 
-    `routed` and `targets` count the queues of each letter, with and without those to which it would cycle. `passed_on`
-    has the positions of the letters that full targets are known to have dead-lettered in turn.
+    `routed` has the number of queues to which each dead letter is routed. `targets` has the same numbers without the
+    queues that would form a dead-letter cycle. `passed_on` has the positions of the dead letters that a full target has
+    refused, but has forwarded to its own dead-letter target.
     """
     taken: set[int] = set()
     refusals: dict[int, list[Refusal]] = {}
     for queue, admission in admissions:
-        if not _only_watches(queue):
+        if not _serves_mqtt_subscribers(queue):
             taken.update(admission.kept, admission.expired)
         refusal = Refusal(queue, queue.overflow == "reject-publish-dead-letter" and not admission.broken)
         for at in admission.refused:
@@ -136,6 +162,9 @@ def collect_answers(
     ]
 
 
-def _only_watches(queue: QueueSpec) -> bool:
-    """Return whether the queue serves MQTT subscribers, which are no destination for a dead letter."""
+def _serves_mqtt_subscribers(queue: QueueSpec) -> bool:
+    """Return whether this is an internal queue that holds messages for MQTT subscribers.
+
+    A dead letter that only such a queue accepts does not count as delivered.
+    """
     return queue.internal and not queue.delays

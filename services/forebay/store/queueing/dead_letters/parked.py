@@ -1,4 +1,7 @@
-"""Lists of dead letters that wait in their queue's index, with a few bytes of memory for each run of them."""
+"""Lists of dead letters that wait to be sent and are kept only on disk.
+
+The messages stay in their source queue. A list uses just a few bytes of memory for each batch of them.
+"""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -16,45 +19,63 @@ from forebay.store.queueing.queue_core import QueueCore
 
 BATCH_MESSAGES = 200
 BATCH_BYTES = 1 << 20
-"""Messages, and bytes of them, that are forwarded together."""
+"""Maximum bytes of dead letters that are forwarded in one batch. `BATCH_MESSAGES` limits their number.
+
+A larger message is forwarded alone.
+"""
 MAX_REJECTIONS = 1000
-"""Beyond this many in a list, a consumer learns only that its rejection is deferred, and not when it is settled."""
+"""Maximum number of consumer rejections for which one list of waiting dead letters reports completion.
+
+Beyond this limit, a consumer is told that dead-lettering has to wait, but is not told when it has finished.
+"""
 _RECORD = Struct("=BBHIQ")
 
 
 class Rejection(CommitWaiter, Protocol):
-    """A consumer's wait for its rejected messages to leave the queue."""
+    """Receives the result of a consumer's rejection of messages, which the queue must dead-letter.
+
+    It is told when the messages have left the queue, or that their dead-lettering has to wait.
+    """
 
     def defer(self) -> None:
-        """Report that their target does not accept them for now."""
+        """Report that the dead-letter target does not accept the rejected messages for now."""
         ...
 
 
 @dataclass(slots=True)
 class Cause:
-    """Shared by the messages that were discarded together."""
+    """The reason for dead-lettering a group of messages.
+
+    If a consumer has rejected them, it also has the object through which that consumer is notified of the result.
+    """
 
     reason: Reason
     remaining: int
     rejection: Rejection | None
 
     def defer(self) -> None:
-        """Tell a consumer that waits for its rejection not to."""
+        """If a consumer rejected these messages, tell it that their dead-lettering has to wait."""
         if self.rejection:
             self.rejection.defer()
 
 
 class LetterBatch(NamedTuple):
-    """Held messages that await dead-lettering. It has no bodies, so the queue can page them out meanwhile."""
+    """Messages taken from a queue that await dead-lettering.
+
+    The batch has no bodies, so the queue can page them out.
+    """
 
     span: Span
     cause: Cause
     evicted: bool = False
-    """Whether they have no target, and a length limit needs their room."""
+    """Whether these dead letters are being pushed out of their queue to keep it within its length limit.
+
+    This happens to dead letters that were waiting because they have no target queue.
+    """
 
     @property
     def seqs(self) -> range:
-        """Their sequence numbers."""
+        """The sequence numbers of the batch's messages."""
         return range(self.span.first, self.span.first + self.span.count)
 
     def select(self, seqs: Sequence[int]) -> list["LetterBatch"]:
@@ -76,7 +97,10 @@ class _Record(NamedTuple):
 
 
 class ParkedLetters:
-    """First in, first out. In a plug-in's backing queue the messages stay held as they are."""
+    """A FIFO list of dead letters that wait to be sent and are kept only on disk.
+
+    If a plug-in implements the queue's storage, they are kept as ordinary unacknowledged messages instead.
+    """
 
     __slots__ = ("_causes", "_core", "_records", "count", "size_bytes")
 
@@ -86,15 +110,18 @@ class ParkedLetters:
         self._core = core
         self._records = bytearray()
         self._causes: dict[tuple[int, int], Cause] = {}
-        """Those with a rejection, by the level and first sequence number of their record."""
+        """The `Cause` of each batch of dead letters whose rejecting consumer still waits to be notified.
+
+        The key is the batch's priority level and first sequence number.
+        """
 
     @property
     def memory_bytes(self) -> int:
-        """Estimated memory, here and in the backing queue."""
+        """Estimated bytes of memory for tracking these on-disk dead letters, in this list and in their queue."""
         return 2 * len(self._records) + 400 * len(self._causes)
 
     def extend(self, batches: Iterable[LetterBatch]) -> None:
-        """Park held messages at the end."""
+        """Append dead letters to the list, and keep them only on disk."""
         core = self._core
         for span, cause, _ in batches:
             size = sum(run.size_bytes for run in core.backing.held([span]))
@@ -109,12 +136,12 @@ class ParkedLetters:
             self._append(_Record(span.level, cause.reason, span.count, size, span.first))
 
     def defer_rejections(self) -> None:
-        """Tell the consumers that wait for these messages not to."""
+        """Tell the consumers that rejected these messages that the dead-lettering cannot complete for now."""
         for cause in self._causes.values():
             cause.defer()
 
     def prepend(self, other: "ParkedLetters") -> None:
-        """Move all messages of another list to the front."""
+        """Move all dead letters from the list `other` to the front of this list, leaving `other` empty."""
         self._records[:0] = other._records
         self._causes |= other._causes
         self.count += other.count
@@ -124,7 +151,10 @@ class ParkedLetters:
         other.count = other.size_bytes = 0
 
     def take(self, count: int, max_bytes: float) -> "ParkedLetters":
-        """Remove the leading records, until they reach a count or a size."""
+        """Remove the first dead letters, and return them as a new list.
+
+        Whole ranges of messages are taken until they reach `count` messages or `max_bytes`.
+        """
         taken = ParkedLetters(self._core)
         while self._records and taken.count < count and taken.size_bytes < max_bytes:
             record = _Record(*_RECORD.unpack_from(self._records))
@@ -137,7 +167,10 @@ class ParkedLetters:
         return taken
 
     async def load(self, count: int = BATCH_MESSAGES) -> list[LetterBatch]:
-        """Remove about `count` leading messages, and return them as ordinary held ones."""
+        """Take about `count` dead letters from the front of this list, read them from disk, and return them.
+
+        Their queue still keeps them as unacknowledged messages.
+        """
         taken = self.take(count, BATCH_BYTES)
         records = [_Record(*fields) for fields in _RECORD.iter_unpack(taken._records)]
         try:
@@ -165,11 +198,11 @@ class ParkedLetters:
 
     async def _read(self, records: Sequence[_Record]) -> list[list[Run]]:
         found: list[list[Run]] = []
-        for number, group in groupby(records, lambda each: each.level):
+        for number, group in groupby(records, lambda record: record.level):
             if (level := self._level(number)) is None:
-                found += [self._core.backing.held([Span(number, each.first, each.messages)]) for each in group]
+                found += [self._core.backing.held([Span(number, r.first, r.messages)]) for r in group]
             else:
-                found += await level.read_parked([range(each.first, each.first + each.messages) for each in group])
+                found += await level.read_parked([range(r.first, r.first + r.messages) for r in group])
         return found
 
     def _unpark(self, record: _Record, runs: Sequence[Run], cause: Cause) -> None:

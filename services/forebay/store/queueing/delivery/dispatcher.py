@@ -1,17 +1,22 @@
-"""Dispatches a queue's messages to its consumers and applies their settlements.
+"""Delivers a queue's messages to its consumers, and applies their acks, rejections and requeues.
 
-An acknowledged message leaves the queue, a rejected one becomes a dead letter, and `Redelivery` takes back a requeued
-one. When a consumer ends, this module decides which of its deliveries have failed:
+An acknowledged message is removed, a rejected one is dead-lettered, and a requeued one goes to `Redelivery`.
 
-- A batch that was not sent, and anything after the consumer's `last_seen`, was never seen. The rest has failed.
-- Without `last_seen`, only the oldest has failed, since applications take deliveries in order. A message that crashes
-  its consumers therefore reaches the delivery limit alone.
-- The oldest is spared if a message exceeds the client's receive limit: that one has broken the stream, and is passed
-  over. It is also spared if the consumer is resuming jobs, whose runs have been counted.
-- None has failed if the consumer only forwards messages, or if the Store itself dismisses all consumers.
+When a consumer disconnects, this module decides which of its unsettled deliveries count as failed attempts:
 
-A consumer that exceeds the `ackTimeout` is ended in the same way. One that forwards is exempt, because it waits for
-its destination. If a worker's stream breaks, all of this waits until its reservation ends; see `reservations.py`.
+- If the consumer has reported the last delivery that it saw (`last_seen`), the deliveries up to that one have failed.
+  Later deliveries, and a batch that was not sent yet, have not.
+- Without `last_seen`, only the oldest delivery has failed, because applications process deliveries in order. A message
+  that crashes its consumers therefore does not push the messages behind it to the delivery limit.
+- The oldest delivery has not failed if some message exceeded the client's receive limit. That message broke the stream,
+  and is skipped instead. Nor has it failed if the consumer was still working on messages from an earlier stream,
+  because that attempt has already been counted.
+- No delivery has failed if the consumer only forwards messages elsewhere, or if the Store itself disconnects all
+  consumers.
+
+A consumer that exceeds the `ackTimeout` is disconnected under the same rules. A forwarding consumer has no such
+timeout, because it waits for its destination. Some consumers (workers) get time to reconnect, and the rules apply only
+after that time; see `reservations.py`.
 """
 
 import asyncio
@@ -56,23 +61,33 @@ from forebay.store.queueing.queue_moves import QueueMoves
 log = structlog.stdlib.get_logger(__name__)
 
 MAX_UNREPORTED = 256
-"""Separate ranges of acknowledgements that a quiet consumer may gather before they are reported unasked."""
-LINES_FACTOR = 4
-"""A limited queue keeps delivering while its waiting messages take this many times the memory of its held ones."""
+"""Maximum number of acknowledgement ranges to gather for a consumer that has turned automatic reports off.
+
+They are then reported anyway.
+"""
+KEY_BACKLOG_FACTOR = 4
+"""Threshold at which a queue keeps delivering although it has exceeded its memory limit.
+
+That happens if the messages that wait for their ordering key use over this many times as much memory as the
+unacknowledged messages.
+"""
 _UNNUMBERED = 1 << 62
-"""The sequence number of messages that never enter the queue, above that of all others."""
+"""Placeholder sequence number for messages that go straight to a consumer without being enqueued.
+
+It is higher than any real sequence number.
+"""
 
 
 @dataclass(slots=True)
 class SettlementWaiter:
-    """A settlement that is waiting for its commit."""
+    """Tells a consumer when its acknowledgement or rejection of some deliveries has been committed."""
 
     consumer: Consumer
     numbers: range
     deferred: bool = False
 
     def defer(self) -> None:
-        """See `Rejection`. The consumer's stream may now end without waiting for it."""
+        """Tell the consumer that this settlement cannot complete yet, so that its stream need not wait."""
         if not self.deferred:
             self.deferred = True
             self.consumer.unsettled -= 1
@@ -80,7 +95,7 @@ class SettlementWaiter:
             self.consumer.wake()
 
     def committed(self) -> None:
-        """See `Waiter`."""
+        """Tell the consumer that its settlements have been committed."""
         self.consumer.unsettled += self.deferred
         self.consumer.record_settled(self.numbers)
 
@@ -90,26 +105,35 @@ class SettlementWaiter:
 
 @dataclass(slots=True)
 class BatchWaiter:
-    """Releases a consumer's batch once every replica knows of its delivery, which with `no_ack` is a removal."""
+    """Holds back a consumer's batch of deliveries until a commit has recorded them on all replicas.
+
+    For a `no_ack` consumer, the commit records the removal of the messages.
+    """
 
     consumer: Consumer
 
     def committed(self) -> None:
-        """See `CommitWaiter`."""
+        """Let the consumer's connection send the batch of messages, now that its delivery is committed."""
         self.consumer.is_batch_pending = False
         self.consumer.wake()
 
     def failed(self, reason: str) -> None:
-        """See `CommitWaiter`. The messages may return when the queue restarts, so they are not sent."""
+        """Discard the consumer's unsent batch of messages, because the commit of its delivery has failed.
+
+        The messages may be in the queue again after its restart.
+        """
         self.consumer.batch = []
         self.committed()
 
 
 class DeliveryDispatcher:
-    """The consumer side of one queue.
+    """Delivers one queue's messages to its consumers, and applies their acknowledgements and rejections.
 
-    `returned` is called after messages are requeued. `guarded` runs callbacks so that an error crashes only this queue.
-    With `followers`, nothing is delivered while another pod may have taken over, and have finished the messages.
+    The `returned` callback is called after messages are requeued. The `guarded` function runs a callback so that an
+    exception in it crashes only this queue.
+
+    `followers` represents the Store's mirrors, if it has any. In that case, deliveries pause whenever another pod may
+    have become the primary, because that pod's consumers may already have processed the messages.
     """
 
     def __init__(
@@ -123,30 +147,40 @@ class DeliveryDispatcher:
         *,
         on_unused: Callable[[], None],
     ) -> None:
-        """`on_unused` is called when the last consumer has gone."""
+        """Create the dispatcher of one queue. `on_unused` is called when the last consumer has gone."""
         self._followers = followers
         self._core = core
         self._dead_letters = dead_letters
         self._moves = moves
         self._resume = lambda: guarded(lambda: self.serve(has_turn=True))
         self._oldest: OrderedDict[Consumer, float] = OrderedDict()
-        """For each consumer with unsettled deliveries, the time at which its oldest became the oldest. Ascending."""
+        """For each consumer with unsettled deliveries, the monotonic time at which its ack timeout started.
+
+        The timeout restarts whenever a different delivery becomes the consumer's oldest unsettled one. The earliest
+        time comes first.
+        """
         self._review_at: float | None = None
-        """When to dispatch and trim again, since messages wait for a consumer that may never ask for them."""
+        """Monotonic time at which to dispatch messages and enforce the length limit again, or None.
+
+        It is set when the queue keeps messages for a consumer that is expected to ask for them, in case it never does.
+        """
         self.limited = False
-        """Whether the queue holds more messages than its share of memory allows."""
+        """Whether deliveries are restricted, because unacknowledged or delayed messages use too much memory."""
         preempts = core.spec.rules.preempts_active_consumer
         self.consumers = ConsumerSet(single=core.spec.single_active_consumer, preempts=preempts)
         self.redelivery = Redelivery(core, dead_letters, returned, self._is_delivering)
         self.reservations = Reservations(core, self._take_back, self._note_resumed)
         self.order: KeyOrderedQueue | None = None
-        """The backing queue, while there is an ordering key."""
+        """The wrapper around the backing queue that orders messages by key; None if the queue has no ordering key."""
         self._keys: KeyScheduler | None = None
-        """Exists together with `order`."""
+        """The scheduler that spreads ordering keys over the consumers, or None without an ordering key."""
         self._key_conflict = ""
         self._serves_soon = False
         self.holders: dict[Consumer, None] = {}
-        """Consumers that get no more batches, but may still settle what they have."""
+        """Consumers that are sent no further batches, but may still acknowledge or reject what they have.
+
+        These are cancelled consumers, and clients that poll with `basic.get`.
+        """
         self._on_unused = on_unused
         self._guarded = guarded
         self.capacity = ConsumerCapacity(core.clock)
@@ -154,14 +188,17 @@ class DeliveryDispatcher:
         self._uncertain_below: Sequence[int] = ()
 
     def restore(self, *, crashed: bool, epoch: int) -> None:
-        """Determine which messages may have been delivered before the queue started."""
+        """At the queue's start, determine which messages may have been delivered without it being recorded."""
         self._uncertain_below = restore_bounds(self._core.backing, crashed=crashed, epoch=epoch)
         self.reservations.unowned.restore(self._uncertain_below)
         if self._uncertain_below or epoch:
             self._core.request_lazy_commit()
 
     def record_handover(self, epoch: int) -> None:
-        """Tell the next primary that all deliveries are on record. No more may follow."""
+        """Store, with the queue, that this primary has stopped delivering in an orderly handover.
+
+        The next primary can then trust the delivery counts. No more deliveries may follow.
+        """
         core = self._core
         if core.spec.durable and (len(core.backing) or core.uncommitted or core.backing.unacked):
             self._guarded(lambda: core.backing.mark(HANDOVER_MARK, epoch))
@@ -169,7 +206,10 @@ class DeliveryDispatcher:
 
     # Ordering keys
     def apply_ordering_key(self, *, claimed: bool) -> None:
-        """Follow the queue's setting. Call it again once `order` has finished a change."""
+        """Start, change or stop ordering by key, as the queue's spec says.
+
+        Call it again once `order` has finished a change.
+        """
         core = self._core
         self._key_conflict = ordering_keys.find_conflict(core.spec, claimed=claimed)
         setting = "" if self._key_conflict else core.spec.ordering_key
@@ -197,19 +237,29 @@ class DeliveryDispatcher:
             raise ordering_keys.refusal(self._core.spec, problem)
 
     def end_turns(self, span: Span) -> None:
-        """Let the keys of held messages go on, because they will never be delivered again."""
+        """Let later messages with the same ordering keys as these messages be delivered.
+
+        Call it for messages that were taken from the queue and will never be delivered again.
+        """
         if self.order is not None:
             self.order.end_turns([span])
 
     def serve_settled(self) -> None:
-        """Dispatch after settlements. Keys whose turns end in one pass of the event loop go out together."""
+        """Deliver more messages after consumers have settled some.
+
+        With an ordering key this is deferred, so that all keys unblocked in one event loop pass are dispatched
+        together.
+        """
         if self._keys is None:
             self.serve()
         else:
             self._serve_soon()
 
     def _serve_soon(self) -> None:
-        """Dispatch after the present call. Turns also end where no dispatch follows, such as with a dead letter."""
+        """Schedule a dispatch of messages on the event loop, unless one is already scheduled.
+
+        It is needed if an ordering key is unblocked by an operation that does not dispatch, such as dead-lettering.
+        """
         if not self._serves_soon:
             self._serves_soon = True
             asyncio.get_running_loop().call_soon(self._guarded, self._serve_if_due)
@@ -220,21 +270,21 @@ class DeliveryDispatcher:
 
     @property
     def deliverable(self) -> int:
-        """The number of ready messages, except those that are known to wait for their key."""
+        """The number of ready messages, except those known to wait for an earlier one with their ordering key."""
         return len(self._core.backing) if self.order is None else self.order.deliverable
 
     @property
     def waiting_for_key(self) -> int:
-        """The number of ready messages that are known to wait for their key."""
+        """The number of ready messages that are known to wait for an earlier one with their ordering key."""
         return 0 if self.order is None else self.order.waiting
 
     @property
     def blocked_key_seconds(self) -> float:
-        """The longest time for which a message has held up later ones of its key."""
+        """The longest time in seconds that a message has been blocking later messages with the same ordering key."""
         return 0.0 if self.order is None else self.order.longest_wait_seconds
 
     def blocked_keys(self) -> list[pb.BlockedKey]:
-        """See `list_blocked_keys`."""
+        """Return the ordering keys that have held up their messages longest."""
         if self.order is None:
             return []
         consumers = [*self.consumers.all(), *self.holders, *self.reservations.absent]
@@ -245,7 +295,11 @@ class DeliveryDispatcher:
         return bool(self.consumers) and not self.limited and self.deliverable > 0
 
     def attach(self, consumer: Consumer) -> None:
-        """Add a consumer, which then calls `want`. Raises like `ConsumerSet.add` and `check_unordered`."""
+        """Add a consumer to the queue.
+
+        It gets messages once `want` is called for it. Raises `FailedPreconditionError` on a conflict over exclusive
+        access, or if a `no_ack` consumer joins a queue with an ordering key.
+        """
         if consumer.no_ack:
             self.check_unordered(ordering_keys.NO_ACK)
         self.consumers.add(consumer)
@@ -256,7 +310,10 @@ class DeliveryDispatcher:
             self.redelivery.advance_back(entirely=True)
 
     def attach_worker(self, consumer: Consumer, start: pb.WorkerStart, incarnation: str) -> None:
-        """Like `attach`, for a consumer that asks for reservations. It takes the place of its earlier stream."""
+        """Add a worker: a consumer whose deliveries are kept for it while it reconnects.
+
+        It replaces the worker's earlier stream.
+        """
         replaced = self.reservations.find_replaced(start)
         if replaced:
             self.consumers.remove(replaced)  # The queue does not become unused.
@@ -267,7 +324,7 @@ class DeliveryDispatcher:
         self.serve()
 
     def _note_resumed(self, job: NamedJob, message: Run) -> None:
-        """Continue the `ackTimeout` of a job that is outstanding again."""
+        """Continue the `ackTimeout` of a delivery that has been handed back to a reconnected worker."""
         core = self._core
         consumer = job.stream.consumer
         if consumer.outstanding.count > 1:
@@ -286,11 +343,13 @@ class DeliveryDispatcher:
         self.redelivery.prefetched(runs, is_exact=bool(consumer.worker_id and self._keys))
 
     def demand(self, count: int, size_bytes: int, *, bounded: bool = False) -> int:
-        """Return how many of `count` messages with this total size consumers are about to take; it may be more.
+        """Estimate how many messages the consumers are about to take.
 
-        Unless `bounded`, it ignores the bounds on their keys, which give way to prevent a loss.
+        `count` and `size_bytes` describe the available messages, and the result may exceed `count`. Unless `bounded` is
+        set, the estimate ignores the adaptive delivery limits that spread ordering keys over consumers. The queue
+        suspends those limits when it would otherwise lose messages.
         """
-        if self.limited and self._mostly_waiting:
+        if self.limited and self._is_mostly_delayed:
             return 0
         # A size limit may be exceeded by one batch of each consumer only.
         message_bytes = 1 if self._core.spec.max_bytes is None else max(1, size_bytes // max(count, 1))
@@ -314,7 +373,10 @@ class DeliveryDispatcher:
         self.serve()
 
     def limit(self, limited: bool) -> None:
-        """Start or end the limitation of deliveries."""
+        """Start or stop limiting deliveries.
+
+        They are limited while unacknowledged or delayed messages use too much memory.
+        """
         self.limited = limited
         if self.order is not None:
             self.order.is_full = limited
@@ -325,20 +387,23 @@ class DeliveryDispatcher:
 
     @property
     def problem(self) -> str:
-        """Why deliveries are limited, with the remedy; empty if they are not."""
+        """A warning about what hinders the queue's deliveries, with the remedy; empty if nothing does.
+
+        Examples are a lack of memory, and messages that are too large for a consumer.
+        """
         if self._key_conflict:
             return f"the ordering key {self._core.spec.ordering_key!r} is not in effect, because {self._key_conflict}"
         if not self.limited:
             return self.redelivery.oversized.problem
         remedy = "or raise spec.memory.limit of the Store"
-        if self._is_full_of_lines:
+        if self._is_mostly_blocked_by_keys:
             if self.blocked_key_seconds < STUCK_SECONDS:
                 return self.redelivery.oversized.problem
             waiting = "messages wait for their ordering keys and fill the queue's memory, so other keys may wait too"
             return (
                 f"{self.waiting_for_key} {waiting}: fix the stuck key that `forebay store queue` lists first, {remedy}"
             )
-        if self._mostly_waiting:
+        if self._is_mostly_delayed:
             waiting = "messages wait for their redelivery delay, so no others are delivered"
             return f"{self.redelivery.delayed} {waiting}: fix their cause, {remedy}"
         unacked = "messages are held, so each consumer gets one at a time"
@@ -352,7 +417,10 @@ class DeliveryDispatcher:
 
     @property
     def may_hang(self) -> bool:
-        """Whether the consumers may be stuck in a way that neither `stall` nor an `ackTimeout` detects."""
+        """Whether the consumers may be stuck, because the backlog grows while they finish no messages.
+
+        It is False if `stall` already reports a problem, or if the queue has an `ackTimeout` to catch stuck consumers.
+        """
         return self._stall.may_hang(self._finished) and not (self.stall or self._core.spec.ack_timeout_ms)
 
     @property
@@ -361,7 +429,10 @@ class DeliveryDispatcher:
         return counters.acked + counters.rejected + counters.delivery_limited
 
     def check_progress(self) -> None:
-        """Update `stall`. Call it every `stall.SAMPLE_SECONDS`."""
+        """Take a sample of the queue's progress, to detect whether its deliveries have stalled.
+
+        Call it every `stall.SAMPLE_SECONDS`. The property `stall` has the result.
+        """
         core = self._core
         if core.spec.internal or not (self.deliverable or self._oldest):
             self._stall.clear()
@@ -374,23 +445,27 @@ class DeliveryDispatcher:
         self._stall.observe(sample)
 
     @property
-    def _is_full_of_lines(self) -> bool:
-        """Whether the memory of a limited queue is mostly that of waiting messages, which only deliveries can free."""
+    def _is_mostly_blocked_by_keys(self) -> bool:
+        """Whether the messages that wait for their ordering key use far more memory than the unacknowledged ones."""
         order = self.order
-        return order is not None and order.waiting_bytes > LINES_FACTOR * RUN_OVERHEAD * order.unacked
+        return order is not None and order.waiting_bytes > KEY_BACKLOG_FACTOR * RUN_OVERHEAD * order.unacked
 
     @property
-    def _mostly_waiting(self) -> bool:
-        """Whether most held messages are with no consumer, so that even one delivery at a time would add to them."""
+    def _is_mostly_delayed(self) -> bool:
+        """Whether messages in a redelivery delay make up most of the queue's unacknowledged messages.
+
+        If so, a newly delivered message might also fail and be delayed, which would use more memory.
+        """
         core = self._core
         # Messages that wait for their key count by their memory, because only deliveries can free that.
         in_lines = 0 if self.order is None else self.order.waiting_bytes // RUN_OVERHEAD
         return 2 * self.redelivery.delayed > core.backing.unacked - core.dead_lettering + in_lines
 
     def serve(self, *, has_turn: bool = False) -> int:
-        """Dispatch ready messages to the waiting consumers, and return how many are left at most.
+        """Send ready messages to the waiting consumers, and return an upper bound on the messages left.
 
-        With `has_turn`, one batch does not wait for the budget.
+        All queues share a memory budget for deliveries, and wait in line when it is used up. `has_turn` says that this
+        queue's wait has just ended, so it may send one batch without checking the budget.
         """
         if self.reservations.awaited and self.leads:
             self.reservations.search(self.order)
@@ -407,9 +482,10 @@ class DeliveryDispatcher:
         return ready if self.order is None else len(self._core.backing)
 
     def _serve_in_turns(self, held_up: list[Consumer], *, has_turn: bool) -> tuple[bool, int]:
-        """Return whether a consumer could take more, and how many messages are deliverable at most.
+        """Give batches of messages to the waiting consumers round-robin, until messages or consumers run out.
 
-        The consumers that wait for a reservation move to `held_up`.
+        Return two values: whether a consumer could take more, and the most messages that may still be deliverable. A
+        consumer is skipped and added to `held_up` if it must wait for a disconnected consumer to reconnect.
         """
         core = self._core
         consumers = self.consumers
@@ -448,8 +524,12 @@ class DeliveryDispatcher:
         return consumer is not None, ready
 
     def _allowed_while_limited(self, consumer: Consumer, count: int) -> int:
-        """Return how many of `count` messages a consumer may get. A key's next one only replaces its previous one."""
-        if consumer.no_ack or self._is_full_of_lines:
+        """Return how many of `count` messages a consumer may get while the queue is over its memory limit.
+
+        A message whose ordering key has just been unblocked is allowed. It takes the place of the key's previous
+        message, so the number of unacknowledged messages does not grow.
+        """
+        if consumer.no_ack or self._is_mostly_blocked_by_keys:
             return count
         if self._due:
             return min(count, self._due)
@@ -460,7 +540,11 @@ class DeliveryDispatcher:
         return 0 if self.order is None else self.order.due
 
     def _must_wait(self, consumer: Consumer) -> bool:
-        """Return whether the next consumer, and so every other, gets nothing for now."""
+        """Return whether the queue must pause its deliveries instead of serving `consumer`, which is next.
+
+        It must if this pod may no longer be the primary, if a consumer with a higher priority is about to ask, or if
+        delayed messages use too much memory.
+        """
         consumers = self.consumers
         if not self.leads:
             return True
@@ -469,21 +553,25 @@ class DeliveryDispatcher:
         ):
             self._review_later()
             return True
-        return self.limited and not (consumer.no_ack or self._due) and self._mostly_waiting
+        return self.limited and not (consumer.no_ack or self._due) and self._is_mostly_delayed
 
     @property
     def leads(self) -> bool:
-        """Whether no other pod can have taken over. If one may have, `serve` runs once that is ruled out."""
+        """Whether this pod is sure that it is still the primary, and so may deliver messages.
+
+        If it is not sure, deliveries resume automatically once it is.
+        """
         return not self._followers or self._followers.leads(self._resume)
 
     def may_deliver(self, resume: Callable[[], None]) -> bool:
-        """Like `leads`, for a reader that is not a consumer. If not, call `resume` once it may."""
+        """Return whether this pod is certainly still the primary. If not, call `resume` once that is certain again."""
         return not self._followers or self._followers.leads(resume)
 
     def pass_through(self, arrivals: Arrivals, size_bytes: int) -> bool:
-        """Give new transient messages to the only consumer of an empty queue, if it takes them all without acks.
+        """Try to send new transient messages straight to a consumer, without enqueuing them.
 
-        Returns whether it did.
+        The queue must be empty. This succeeds only if it has a single consumer, which uses `no_ack` and can take all
+        the messages. Returns whether they were sent.
         """
         core = self._core
         count = len(arrivals.ids)
@@ -500,7 +588,10 @@ class DeliveryDispatcher:
         return True
 
     async def deliver_one(self, holder: Consumer) -> None:
-        """Assign the first message to a consumer that does not wait, unless those that wait take them all."""
+        """Deliver the queue's first message to a client that polls, as with AMQP `basic.get`.
+
+        Subscribed consumers are served first, so the client gets nothing if they take all messages.
+        """
         core = self._core
         if holder.no_ack:
             self.check_unordered(ordering_keys.NO_ACK)
@@ -522,7 +613,10 @@ class DeliveryDispatcher:
         self._core.wake()
 
     async def _end_pause(self) -> None:
-        """Let the queue read ahead for a client that polls, because an empty answer would be wrong."""
+        """Resume the queue's search for messages whose ordering key is not blocked, if that search has paused.
+
+        Otherwise a client that polls for messages would find the queue empty.
+        """
         if (order := self.order) is not None and order.is_paused:
             await asyncio.sleep(0)
             order.read_on()
@@ -533,7 +627,10 @@ class DeliveryDispatcher:
         return ready > (0 if ignores_demand else self.demand(ready, self._core.backing.octets, bounded=True))
 
     def _deliver(self, consumer: Consumer, count: int) -> bool:
-        """Fetch one batch for a consumer, and return whether the queue had one in memory."""
+        """Fetch up to `count` messages from the queue for a consumer, and return whether any were fetched.
+
+        Only messages that are in memory can be fetched.
+        """
         core = self._core
         reservations = self.reservations
         if reservations.unowned.held and not consumer.worker_id:
@@ -562,9 +659,10 @@ class DeliveryDispatcher:
         return True
 
     def pass_over(self, message: Run, *, in_order: bool = False) -> None:
-        """Take back a held message that a client cannot receive.
+        """Return a message to the queue because it is too large for its consumer to receive.
 
-        Later messages overtake it, unless its consumers rely on the order, or the next one can receive it.
+        The message is normally delayed, so that later messages overtake it. It stays at the front if the consumers rely
+        on the message order, or if the next consumer is able to receive it.
         """
         following = self.consumers.next()
         if following and fits(message.size_bytes, following.receive_limit):
@@ -603,7 +701,10 @@ class DeliveryDispatcher:
         self._send(consumer, size, after_commit=bool(consumer.worker_id) and self.reservations.has_former_owner(runs))
 
     def _send(self, consumer: Consumer, size_bytes: int, *, after_commit: bool = False) -> None:
-        """Send a consumer's batch at once, or else leave it to the consumer, which then asks for the next."""
+        """Send the batch that has been assigned to a consumer, synchronously if possible.
+
+        Otherwise the consumer is woken, after a commit if necessary. It then sends the batch and asks for the next one.
+        """
         if consumer.immediate and not after_commit and consumer.send_now(size_bytes):
             self.consumers.rotate(consumer)
             return
@@ -636,9 +737,10 @@ class DeliveryDispatcher:
     def settle(
         self, consumer: Consumer, numbers: range, disposition: int, delay_ms: int = 0, already_counted: bool = False
     ) -> None:
-        """Settle a range of deliveries. Call `serve` after the last settlement of a request.
+        """Acknowledge, reject or requeue a range of a consumer's deliveries.
 
-        Raises `UnknownDeliveryError`, and changes nothing, if any of them is not outstanding.
+        Call `serve` after the last such call for a client request. Raises `UnknownDeliveryError`, and changes nothing,
+        if any of the deliveries is not outstanding.
         """
         core = self._core
         spans = consumer.outstanding.take(numbers.start, len(numbers))
@@ -688,7 +790,7 @@ class DeliveryDispatcher:
             self._report(waiter)
 
     def _front_redeliveries(self, consumer: Consumer) -> float:
-        """Return how often a message that fails at a consumer returns to the front of the queue."""
+        """Return how many times this consumer's failed messages are requeued at the front rather than the back."""
         return inf if self.limited or consumer.needs_order else self._core.spec.front_redeliveries
 
     def _report_later(self, consumer: Consumer, unreported: list[range], numbers: range) -> None:
@@ -699,7 +801,7 @@ class DeliveryDispatcher:
             self.report_acknowledgements(consumer)
 
     def report_acknowledgements(self, consumer: Consumer) -> None:
-        """Report a quiet consumer's acknowledgements so far, after the next commit."""
+        """After the next commit, report the acknowledgements so far of a consumer that turned automatic reports off."""
         if unreported := consumer.unreported:
             consumer.unreported = []
             consumer.unsettled += len(unreported)
@@ -711,7 +813,10 @@ class DeliveryDispatcher:
             self._core.wait_lazily(waiter)
 
     def cancel(self, consumer: Consumer) -> None:
-        """Stop delivering to a consumer. It keeps what it holds until it leaves."""
+        """Stop delivering to a consumer.
+
+        It keeps its unacknowledged messages, and may still acknowledge, reject or requeue them until it leaves.
+        """
         self._unlist(consumer)
         self.holders[consumer] = None
         self.serve()
@@ -723,7 +828,10 @@ class DeliveryDispatcher:
             self._on_unused()
 
     def leave(self, consumer: Consumer, last_seen: int | None = None) -> None:
-        """Remove a consumer and take back what it holds. last_seen: as in ConsumeRequest; None if unknown."""
+        """Remove a consumer, and requeue its unsettled deliveries.
+
+        `last_seen` is as in ConsumeRequest, or None if it is unknown.
+        """
         if not consumer.left:
             self.report_acknowledgements(consumer)
             self._remove(consumer, last_seen, is_broken=last_seen is None)
@@ -767,7 +875,11 @@ class DeliveryDispatcher:
         self._core.wake()
 
     def _take_back(self, consumer: Consumer, spans: Sequence[Span], is_blamed: bool) -> None:
-        """Return deliveries of a consumer that has not said which it saw. With `is_blamed`, one has caused its end."""
+        """Requeue the deliveries of a consumer that disconnected without reporting which of them it saw.
+
+        If `is_blamed` is set, the oldest delivery counts as a failed attempt. That does not apply if a message was too
+        large for the consumer to receive.
+        """
         held = self._core.backing.held(spans)
         limit = consumer.receive_limit
         # Applications take deliveries in order, so it is the oldest, unless one has broken the stream.
@@ -790,7 +902,11 @@ class DeliveryDispatcher:
 
     # Timers
     def run_timers(self) -> None:
-        """Dismiss the consumers that exceeded the acknowledgement timeout, and end redelivery delays."""
+        """Handle the delivery deadlines that have passed.
+
+        Disconnect the consumers that exceeded the acknowledgement timeout, and requeue the messages whose redelivery
+        delay is over.
+        """
         core = self._core
         late = self._review_at is not None and self._review_at <= core.clock.monotonic()
         if late:
@@ -825,7 +941,11 @@ class DeliveryDispatcher:
         return min((seconds for seconds in times if seconds is not None), default=None)
 
     def _timeout_in(self) -> float | None:
-        """Return the least time left to a consumer. Idle ones have all of it, so a delivery need not set a timer."""
+        """Return the seconds until the earliest time at which a consumer could exceed `ackTimeout`, or None.
+
+        If no delivery is unsettled, the result is the full timeout. A timer is thus already running when the next
+        delivery is made.
+        """
         timeout = self._core.spec.ack_timeout_ms / 1000
         if not (timeout and (len(self.consumers) or self.holders)):
             return None
@@ -834,7 +954,11 @@ class DeliveryDispatcher:
 
 
 def _may_be_busy(consumer: Consumer) -> bool:
-    """Return whether a consumer can be working although it holds no delivery of this queue."""
+    """Return whether a consumer may be busy although it has no unsettled delivery from this queue.
+
+    A `no_ack` consumer may be busy once it has received any message. A consumer with a shared prefetch limit may be
+    busy with deliveries from other queues.
+    """
     if consumer.no_ack:
         return consumer.batch_first > 0
     return bool(consumer.shared and consumer.shared.limit and consumer.shared.used)

@@ -1,18 +1,20 @@
-"""Delivers the messages of one ordering key one after another, and different keys in parallel.
+"""Delivers messages with the same ordering key one at a time, and those with different keys in parallel.
 
-The rule: the first message of a key has the key's turn, and keeps it until it leaves the queue or waits as a dead
-letter. A later message that reaches the head meanwhile is parked in the key's line. When the turn ends, the first
-message of the line is due, and is fetched from there before any later message. None of this is stored: a restart finds
-the messages in their order, and applies the rule again.
+The oldest message of a key blocks that key (it has the key's turn) until it leaves the queue or becomes a waiting dead
+letter. If a later message with that key reaches the head of the queue meanwhile, it is moved to the key's waiting list
+(its line). When the key is unblocked, the first message in that list is fetched before any later message. This state is
+not stored. After a restart, the messages are still in their original order, and the state is rebuilt.
 
-Reading ahead, which parks messages, stops in two cases. Deliveries from the lines go on in both:
+Moving messages to waiting lists lets the queue read ahead to messages with other keys. Reading ahead stops in two
+cases, although deliveries from the waiting lists continue:
 
-- It pauses after `READ_AHEAD` messages, until a key runs out of messages or `read_on` is called.
-- It stops while the memory `is_full`.
+- It pauses after `READ_AHEAD` messages, until some key has no more messages or `read_on` is called.
+- It stops while memory is short (`is_full`).
 
-An expired message is never delivered from a line, even before the background search has removed it. When the
-ordering key is changed or removed, all lines first return to the queue. When it is set, the messages that consumers
-already hold share their keys' turns.
+An expired message in a waiting list is never delivered, even if the background search has not removed it yet.
+
+Before the ordering key setting is changed or removed, all waiting messages return to the queue. When a key is set, the
+messages that consumers already have block their keys, so several messages may then block the same key.
 """
 
 import asyncio
@@ -30,22 +32,29 @@ from forebay.store.queueing.delivery.parked_messages import READ_AHEAD, ParkedMe
 from forebay.store.queueing.delivery.waiting_messages import MESSAGE_BYTES, KeyLine
 
 KEY_BYTES = 500
-"""Estimated memory for a key that has a turn."""
+"""Estimated bytes of memory for tracking one ordering key that has messages in progress or waiting."""
 VICTIMS = 256
-"""Waiting messages that are loaded at a time for a length limit."""
+"""Number of messages that are read from disk at a time, so that a length limit can drop them.
+
+It applies to messages that wait for an earlier one with the same ordering key.
+"""
 SEARCHED_PER_MS = 100
-"""After a search for expired waiting messages, the next is postponed by a millisecond for each this many."""
+"""Limits how often the messages that wait for their ordering key are searched for expired ones.
+
+The next search is postponed by one millisecond for every this many waiting messages.
+"""
 _ANY_SIZE = _NO_MESSAGE = 1 << 62
 
 
 class KeyOrderedQueue(QueueProxy):
-    """A backing queue whose `fetch` returns only messages that have their key's turn, or no key.
+    """A queue wrapper whose `fetch` skips messages until earlier ones with the same ordering key are done.
 
-    For everything else, a waiting message is a ready one: it is counted, expired, dropped and purged like them.
+    Messages without a key never wait. All other operations treat a waiting message like any ready message, so it is
+    counted, expired, dropped and purged as usual.
 
     Args:
-        on_turn: Called when the end of a turn may have made a message deliverable.
-        on_growth: Called with the bytes by which its memory has grown.
+        on_turn: Called when an ordering key is unblocked, which may have made a message deliverable.
+        on_growth: Called with the bytes by which the queue's memory has grown.
     """
 
     def __init__(
@@ -55,9 +64,12 @@ class KeyOrderedQueue(QueueProxy):
         self.inner = inner
         self.lines: dict[str, KeyLine] = {}
         self.turns: dict[int, KeyLine] = {}
-        """The messages that have a turn, by number."""
+        """The messages that currently block their ordering keys, by message number.
+
+        The value is that key's `KeyLine`, which lists the later messages that wait behind it.
+        """
         self.is_full = False
-        """Whether the memory allows no further message to be parked."""
+        """Whether memory is so full that no further message may be held back to wait for its ordering key."""
         self._clock = clock
         self._on_turn = on_turn
         self._on_growth = on_growth
@@ -65,19 +77,37 @@ class KeyOrderedQueue(QueueProxy):
         self._table = self._parked.table
         self._wanted = ""
         self._setting: str | None = ""
-        """The setting by which the lines were formed; None while they are being dissolved."""
+        """The ordering key setting that is currently applied, which says where a message's key is found.
+
+        It is None during a change of the setting, while the waiting messages are being returned to the queue.
+        """
         self._key_of = key_reader("")
         self._unread: dict[int, Run] = {}
-        """Paged-out messages that were held before the key was set. Nothing is fetched until their keys are known."""
+        """Unacknowledged messages whose ordering keys are unknown, because their contents are only on disk.
+
+        They were taken from the queue before the ordering key was set. No message is fetched until they have been read.
+        """
         self._due: list[int] = []
-        """The first message of each line whose turn has ended, ascending. They are still parked."""
+        """The messages that had to wait for their ordering key, and can now be fetched for delivery.
+
+        Each is identified by its message number (see `number_of`). The list is ascending.
+        """
         self._advanced: dict[KeyLine, None] = {}
-        """Lines that have moved since the last load. The next one refills them too, so its reads are contiguous."""
+        """The waiting lists of the ordering keys that have moved on to their next message since the last load.
+
+        The next load from disk also reads the upcoming messages of these lists, so that its reads are contiguous.
+        """
         self._stopped_at: int | None = None
-        """The message at the head, if it has to wait and could not be parked."""
+        """The number of the message at which reading the queue has paused, or None.
+
+        That message must wait for its ordering key, and there was no room to set it aside and read on.
+        """
         self._stopped_since = 0.0
-        """When the reading first stopped after a key had run out of messages."""
-        self._may_park = READ_AHEAD
+        """Monotonic time at which the queue stopped reading ahead for messages whose ordering key is not blocked.
+
+        Later stops do not update it, unless all messages of some key have left the queue in between.
+        """
+        self._parking_allowance = READ_AHEAD
         self._purging = False
         self._known_damage = self.damage, 0
         self._next_search_ms = 0
@@ -91,24 +121,30 @@ class KeyOrderedQueue(QueueProxy):
 
     @property
     def due(self) -> int:
-        """The number of messages that can be fetched from the lines."""
+        """The number of waiting messages that are now first for their ordering key, and so can be fetched."""
         return len(self._due)
 
     @property
     def is_paused(self) -> bool:
-        """Whether `read_on` would let the messages behind a waiting one be examined."""
-        return self._may_park <= 0 and not self.is_full and self._is_stopped
+        """Whether the queue has paused reading ahead for messages whose ordering key is not blocked.
+
+        It pauses after skipping `READ_AHEAD` messages. `read_on` resumes it.
+        """
+        return self._parking_allowance <= 0 and not self.is_full and self._is_stopped
 
     @property
     def _is_stopped(self) -> bool:
-        """Whether the message at the head has to wait, and cannot be parked."""
+        """Whether the queue is stuck at a head message whose ordering key is blocked.
+
+        That is so if no more messages may be moved to the keys' waiting lists, which is needed to reach later ones.
+        """
         if self._stopped_at is None or self._has_room:
             return False
         return self._head_number == self._stopped_at
 
     @property
     def _has_room(self) -> bool:
-        return self._may_park > 0 and not self.is_full
+        return self._parking_allowance > 0 and not self.is_full
 
     @property
     def _head_number(self) -> int | None:
@@ -118,24 +154,35 @@ class KeyOrderedQueue(QueueProxy):
 
     @property
     def deliverable(self) -> int:
-        """Upper bound on the ready messages that can be fetched before another turn ends, or a pause does."""
+        """An upper bound on the number of messages that can be fetched now.
+
+        It leaves out the messages that are known to be stuck behind a blocked ordering key.
+        """
         if self.is_changing:
             return len(self)
         return len(self._due) + (0 if self._is_stopped else len(self._inner))
 
     @property
     def paused_since(self) -> float:
-        """While it `is_paused`, the monotonic time at which that began. `read_on` does not reset it."""
+        """The monotonic time at which the queue stopped looking further ahead for deliverable messages.
+
+        A message is deliverable if no earlier one blocks its ordering key. The time is valid while `is_paused` is true,
+        and `read_on` does not reset it.
+        """
         return self._stopped_since
 
     @property
     def longest_wait_seconds(self) -> float:
-        """The age of the oldest turn that holds up other messages; 0 if there is none."""
+        """The longest time for which a message has held up later ones of its key; 0 if none does."""
         since = min((line.since for line in self.turns.values() if line.waiting), default=None)
         return 0.0 if since is None else self._clock.monotonic() - since
 
     def blocking(self) -> Iterator[tuple[int, KeyLine, int]]:
-        """Yield each message that others of its key wait for, with its line and their number."""
+        """Yield the messages that block later messages with the same ordering key.
+
+        Each result has the blocking message's number, the state of its key, and the number of messages that wait behind
+        it.
+        """
         yield from ((number, line, len(line.waiting)) for number, line in self.turns.items() if line.waiting)
         for number in self._due:
             if len((line := self._table.line_of(number)).waiting) > 1:
@@ -148,21 +195,28 @@ class KeyOrderedQueue(QueueProxy):
 
     @property
     def memory_bytes(self) -> int:
-        """Estimated memory that cannot be paged out."""
+        """Estimated bytes of memory for tracking ordering keys and waiting messages. It cannot be paged out."""
         return self.waiting_bytes + KEY_BYTES * len(self.lines)
 
     def is_held(self, message: Span) -> bool:
-        """Return whether a message from `blocking` is held rather than ready."""
+        """Return whether a message that blocks its ordering key has been taken from the queue.
+
+        It may then be with a consumer, for example. Otherwise it still waits to be delivered. `message` should come
+        from `blocking`.
+        """
         has_turn = number_of(message.level, message.first) in self.turns
         return has_turn and self._parked.levels[message.level].is_held(message.first)
 
     def oldest(self) -> Run | None:
-        """Return the first ready message, waiting or not; None if it is only on disk."""
-        return self._parked.cache.get(next(self._table.oldest())) if self._waits_longest else self._inner.head()
+        """Return the oldest ready message, even if it waits for its ordering key.
+
+        Return None if that message is only on disk.
+        """
+        return self._parked.cache.get(next(self._table.oldest())) if self._oldest_is_parked else self._inner.head()
 
     @property
-    def _waits_longest(self) -> bool:
-        """Whether the first ready message is a waiting one."""
+    def _oldest_is_parked(self) -> bool:
+        """Whether the oldest ready message is in an ordering key's waiting list, rather than in the inner queue."""
         if not self._table.count:
             return False
         head = self._head_number
@@ -173,31 +227,34 @@ class KeyOrderedQueue(QueueProxy):
 
     @property
     def octets(self) -> int:
-        """See `BackingQueue`."""
+        """Size of the ready messages in bytes."""
         return self._inner.octets + self._table.size_bytes
 
     @property
     def unacked(self) -> int:
-        """See `BackingQueue`."""
+        """Number of messages that have been taken from the queue, but not yet acknowledged or requeued."""
         return self._inner.unacked - self._table.count
 
     @property
     def unacked_octets(self) -> int:
-        """See `BackingQueue`."""
+        """Size of the unacknowledged messages in bytes."""
         return self._inner.unacked_octets - self._table.size_bytes
 
     @property
     def ram_octets(self) -> int:
-        """See `BackingQueue`."""
+        """Size of the contents in memory, in bytes."""
         return self._inner.ram_octets + self._parked.cache_bytes
 
     def shrink(self) -> None:
-        """Free the contents of the waiting messages."""
+        """Free the cached contents of the messages that wait for their ordering key."""
         self._parked.clear_cache()
 
     # Delivery
     def fetch(self, count: int, octets: int, *, counted: bool = True) -> list[Run]:
-        """See `BackingQueue`. It also returns nothing if all ready messages wait."""
+        """Fetch messages for delivery, skipping those that wait for an earlier one with the same ordering key.
+
+        The result is empty if all ready messages have to wait. See `BackingQueue.fetch`.
+        """
         if self.is_changing:
             return []
         fetched: list[Run] = []
@@ -215,7 +272,7 @@ class KeyOrderedQueue(QueueProxy):
                 (run,) = self._parked.levels[level].fetch(passing, octets, counted=counted)
                 runs = [run.at_level(level) if level else run]
             elif self._has_room or first in self.turns:
-                self._park(level, first, head.contents[: self._may_park])
+                self._park(level, first, head.contents[: self._parking_allowance])
                 continue
             else:
                 if self._stopped_at is None:
@@ -228,7 +285,11 @@ class KeyOrderedQueue(QueueProxy):
         return fetched
 
     def _fetch_due(self, numbers: Sequence[int], octets: int, *, is_first: bool, counted: bool) -> list[Run]:
-        """Fetch as many of the leading due messages as are in memory and fit."""
+        """Fetch messages from the waiting lists of ordering keys that have been unblocked.
+
+        It takes `numbers` in order, and stops at a message that is not in memory, has expired, or does not fit in
+        `octets`.
+        """
         if self._purging:
             return []
         cache = self._parked.cache
@@ -249,14 +310,17 @@ class KeyOrderedQueue(QueueProxy):
         return self._parked.fetch(numbers[:count], counted=counted)
 
     def _return_first_due(self) -> None:
-        """Leave a due message to the inner queue, which loads it, or finds it damaged or expired."""
+        """Move the first message whose ordering key has been unblocked back into the wrapped queue.
+
+        The wrapped queue then loads it from disk, or discards it if it is damaged or has expired.
+        """
         number = self._due[0]
         self._begin_turns(1)
         self._inner.requeue([self._parked.take(number)[0].span])
         self._on_turn()
 
     def _begin_turns(self, count: int) -> None:
-        """Give their turns to this many due messages."""
+        """Mark the first `count` messages in `_due` as in progress, so that they block their ordering keys."""
         now = self._clock.monotonic()
         for number in self._due[:count]:
             line = self.turns[number] = self._table.line_of(number)
@@ -266,8 +330,11 @@ class KeyOrderedQueue(QueueProxy):
         del self._due[:count]
 
     def read_on(self) -> None:
-        """End a pause, and allow `READ_AHEAD` more messages to be parked."""
-        self._may_park = READ_AHEAD
+        """Resume reading ahead for messages whose ordering key is not blocked.
+
+        The queue may skip up to `READ_AHEAD` more blocked messages before it pauses again.
+        """
+        self._parking_allowance = READ_AHEAD
         self._on_turn()
 
     def _next_level(self) -> int:
@@ -275,7 +342,10 @@ class KeyOrderedQueue(QueueProxy):
         return head.level if head else 0
 
     def _grant_turns(self, first: int, contents: Sequence[bytes]) -> int:
-        """Give these messages their turns up to the first that has to wait, and return how many may be delivered."""
+        """Block the ordering key of each of these messages in turn, so that the message can be delivered.
+
+        It stops at the first message whose key is already blocked by another. Returns the number of messages before it.
+        """
         for number, content in enumerate(contents, first):
             if line := self.turns.get(number):
                 if line.holders > 1 or (line.waiting and line.waiting[0] < number):
@@ -293,7 +363,10 @@ class KeyOrderedQueue(QueueProxy):
         self.turns[number] = line
 
     def _park(self, level: int, first: int, contents: Sequence[bytes]) -> None:
-        """Park the message at the head, and the following ones that have to wait too."""
+        """Take messages whose ordering keys are blocked from the head of the queue, and add them to waiting lists.
+
+        Messages with other keys can then be delivered before them.
+        """
         shared = self.turns.pop(first, None)
         lines = [shared] if shared else list(self._leading_lines(first, contents))
         (run,) = self._parked.levels[level].fetch(len(lines), _ANY_SIZE, counted=False)
@@ -305,7 +378,7 @@ class KeyOrderedQueue(QueueProxy):
         if shared:
             self._end_turn(shared)
         else:
-            self._may_park -= len(lines)
+            self._parking_allowance -= len(lines)
 
     def _leading_lines(self, first: int, contents: Sequence[bytes]) -> Iterator[KeyLine]:
         for number, content in enumerate(contents, first):
@@ -314,12 +387,15 @@ class KeyOrderedQueue(QueueProxy):
             yield line
 
     def ack(self, spans: Sequence[Span]) -> None:
-        """See `BackingQueue`."""
+        """Acknowledge fetched messages, which removes them. See `BackingQueue`."""
         self._inner.ack(spans)
         self.end_turns(spans)
 
     def end_turns(self, spans: Sequence[Span]) -> None:
-        """Let the keys of these messages go on. Those that stay held must never be requeued."""
+        """Let later messages with the same ordering keys as these messages be delivered.
+
+        The caller must never requeue these messages afterwards, even if they are still unacknowledged.
+        """
         for level, seq, count in spans:
             first = number_of(level, seq)
             for number in range(first, first + count):
@@ -335,7 +411,10 @@ class KeyOrderedQueue(QueueProxy):
             self._advance(line)
 
     def _advance(self, line: KeyLine) -> None:
-        """Make the first message of a line without a turn due, or forget an empty line."""
+        """Let the next waiting message of an ordering key be fetched, now that no earlier message blocks it.
+
+        If no message is waiting, stop tracking the key.
+        """
         if line.waiting:
             insort(self._due, line.waiting[0])
             line.since = self._clock.monotonic()
@@ -343,7 +422,7 @@ class KeyOrderedQueue(QueueProxy):
             return
         del self.lines[line.key]
         self._advanced.pop(line, None)
-        self._may_park = READ_AHEAD
+        self._parking_allowance = READ_AHEAD
         if self._stopped_at is not None:
             self._stopped_at = None
             self._on_turn()
@@ -354,7 +433,7 @@ class KeyOrderedQueue(QueueProxy):
 
     @property
     def cold(self) -> bool:
-        """See `BackingQueue`."""
+        """Whether `warm` must be awaited before `fetch`, because the next message must first be read from disk."""
         return self._is_due_cold or self.is_changing or self._inner.cold
 
     @property
@@ -362,7 +441,7 @@ class KeyOrderedQueue(QueueProxy):
         return bool(self._due) and (self._purging or self._due[0] not in self._parked.cache)
 
     async def warm(self) -> None:
-        """See `BackingQueue`."""
+        """Read the messages that the next `fetch` needs from disk into memory. See `BackingQueue`."""
         if self.is_changing:
             async with self._loading:
                 if self.is_changing:
@@ -386,9 +465,10 @@ class KeyOrderedQueue(QueueProxy):
         await self._parked.load(numbers, self._note_removal, contents=contents)
 
     def _check_damage(self) -> None:
-        """Call it after each read of the inner queue, which removes the messages that it cannot read.
+        """Unblock the ordering keys of messages that the wrapped queue has dropped as unreadable.
 
-        Any reader may have counted the damage earlier, and the removal then changes only `lost`.
+        Call it after each read. It watches both the `damage` and the `lost` counters. Another reader may have counted
+        the damage earlier, in which case dropping the message changes only `lost`.
         """
         damage = self.damage, sum(level.lost for level in self._parked.levels)
         if damage != self._known_damage:
@@ -396,7 +476,10 @@ class KeyOrderedQueue(QueueProxy):
             self._end_missing_turns()
 
     def _end_missing_turns(self) -> None:
-        """End the turns of messages that the inner queue has removed by itself."""
+        """Unblock each ordering key whose blocking message is no longer in the queue.
+
+        The wrapped backing queue can remove messages without telling this wrapper.
+        """
         present = [level.occupied(range(level.next_seq)) for level in self._parked.levels]
         for number in [*self.turns, *self._unread]:
             message = span_of(number)
@@ -405,7 +488,10 @@ class KeyOrderedQueue(QueueProxy):
 
     # Removal of waiting messages
     def _hold(self, numbers: Iterable[int]) -> list[Run]:
-        """Take the leading messages that are in the cache out of their lines, and return them as held ones."""
+        """Take these messages out of their ordering keys' waiting lists, and return them as unacknowledged.
+
+        It stops at the first message that is not cached in memory.
+        """
         runs = []
         for number in list(takewhile(self._parked.cache.__contains__, numbers)):
             run, line = self._parked.take(number)
@@ -414,31 +500,37 @@ class KeyOrderedQueue(QueueProxy):
         return runs
 
     def _note_removal(self, number: int, line: KeyLine) -> None:
-        """Let the next message of a line take the place of a due one that has left it."""
+        """If a removed message was next for its ordering key, let the key's following message take its place."""
         at = bisect_left(self._due, number)
         if self._due[at : at + 1] == [number]:
             del self._due[at]
             self._advance(line)
 
     def drop(self, count: int) -> list[Run]:
-        """See `BackingQueue`."""
+        """Take up to `count` messages that a length limit must drop: the oldest of the lowest priority.
+
+        The returned messages may lack their contents. They stay unacknowledged until `ack` or `requeue`.
+        """
         dropped: list[Run] = []
         while len(dropped) < count and self._table.count:
-            runs = self._hold(islice(self._table.oldest(), 1)) if self._waits_longest else self._inner.drop(1)
+            runs = self._hold(islice(self._table.oldest(), 1)) if self._oldest_is_parked else self._inner.drop(1)
             if not runs:
                 return dropped
             dropped += runs
         return dropped + self._inner.drop(count - len(dropped))
 
     async def warm_victims(self) -> None:
-        """See `BackingQueue`."""
+        """Read the oldest messages from disk, so that `drop` can remove them to enforce a length limit."""
         await self._inner.warm_victims()
         self._check_damage()
         async with self._loading:
             await self._load(islice(self._table.oldest(), VICTIMS))
 
     def next_expiry(self) -> int:
-        """See `BackingQueue`."""
+        """Return the earliest time at which a ready message may expire, in Unix milliseconds.
+
+        The real expiry can be later. 0 means that no message expires.
+        """
         inner = self._inner.next_expiry()
         if not self._table.soonest:
             return inner
@@ -446,7 +538,7 @@ class KeyOrderedQueue(QueueProxy):
         return min(inner or waiting, waiting)
 
     async def expire_deep(self, now_ms: int) -> list[Run]:
-        """See `BackingQueue`."""
+        """Like `expire`, for messages that are only on disk. See `BackingQueue`."""
         runs: list[Run] = []
         if 0 < self._table.soonest <= now_ms and self._next_search_ms <= now_ms:
             async with self._loading:
@@ -461,7 +553,7 @@ class KeyOrderedQueue(QueueProxy):
         return runs
 
     async def purge(self) -> int:
-        """See `BackingQueue`."""
+        """Remove all ready messages and return their number."""
         async with self._loading:
             self._purging = True
             try:
@@ -483,27 +575,36 @@ class KeyOrderedQueue(QueueProxy):
 
     # Changes of the setting
     def change(self, setting: str) -> None:
-        """Order by another key, or by none if it is empty. Await `warm` for as long as `is_changing`."""
+        """Change the queue's ordering key setting, or turn ordering off if `setting` is empty.
+
+        The change may need disk reads: await `warm` for as long as `is_changing` is true.
+        """
         self._wanted = setting
         if setting != self._setting and not (self._table.count or self._loading.locked()):
             self._start_over()
 
     @property
     def is_changing(self) -> bool:
-        """Whether a new setting still needs something from the disk."""
+        """Whether the queue is still switching to a new ordering key setting.
+
+        The caller must await `warm`, which reads the necessary messages from disk, to complete the switch.
+        """
         return bool(self._unread) or self._setting != self._wanted
 
     @property
     def is_off(self) -> bool:
-        """Whether it has no key and no waiting messages, so that `inner` can take its place."""
+        """Whether ordering by key is completely turned off, so that the wrapped queue can be used directly."""
         return self._setting == self._wanted == ""
 
     def _start_over(self) -> None:
-        """Forget all turns, and give one to each held message under the new key."""
+        """Switch to the new ordering key setting, and discard all state for the old keys.
+
+        Each message that is still unacknowledged then blocks the key that it has under the new setting.
+        """
         self._setting = self._wanted
         self._key_of = key_reader(self._wanted)
         self._stopped_at = None
-        self._may_park = READ_AHEAD
+        self._parking_allowance = READ_AHEAD
         for state in (self.lines, self.turns, self._due, self._advanced, self._unread):
             state.clear()
         for at, level in enumerate(self._parked.levels if self._setting else ()):

@@ -19,44 +19,60 @@ if TYPE_CHECKING:
 
 CACHE_BYTES = 16 << 20
 MAX_READ_AHEAD = 64
-"""Messages of one key in the cache, once many wait."""
+"""Maximum number of messages cached for each blocked ordering key, when many messages are waiting."""
 READ_AHEAD = 2048
-"""Messages that are parked at a time. Twice as many are cached, so a healthy backlog is not read from disk again."""
+"""Number of messages with blocked ordering keys that the queue skips before it pauses reading ahead.
+
+Up to twice as many skipped messages are cached, so a normal backlog need not be read from disk again.
+"""
 MAX_GAP = 4
 
 
 def number_of(level: int, seq: int) -> int:
-    """Return the number by which a message is ordered. Only a quorum queue's backlog can have a higher level."""
+    """Combine a priority level and a sequence number into one integer that sorts in delivery order.
+
+    The level is 0, except for messages in the backlog of a quorum queue.
+    """
     return seq - (level << RANK)
 
 
 def span_of(number: int) -> Span:
-    """Return the message with a number."""
+    """Convert a result of `number_of` back to the priority level and sequence number of a single message."""
     return make_span((-(number >> RANK), number & ((1 << RANK) - 1), 1))
 
 
 class ParkedMessages:
-    """The waiting messages of one queue. To its backing queue they are held, and parked.
+    """The messages of one queue that wait until an earlier message with the same ordering key is done.
 
-    A message can be taken out only while it is in `cache`, so `load` it first. Run one `load` at a time.
+    The queue's storage treats them as unacknowledged, and keeps them only on disk. Before a message can be taken out,
+    `load` must have brought it into `cache`. Calls of `load` must not overlap.
     """
 
     def __init__(self, backing: BackingQueue) -> None:
         self.levels = cast("Sequence[VariableQueue]", get_levels(backing))
         self.table = WaitingMessages()
         self.cache: dict[int, Run] = {}
-        """Single messages by number, usually with their contents."""
+        """The waiting messages that are in memory, one per entry, by the number that `number_of` gives them.
+
+        Most entries include the message's contents.
+        """
         self.cache_bytes = 0
 
     def read_ahead(self, keys: int) -> int:
-        """Return how many messages of each key may be cached."""
+        """Return how many waiting messages of each ordering key may be read from disk into the cache.
+
+        `keys` is the number of ordering keys that share the cache.
+        """
         if self.cache_bytes >= CACHE_BYTES:
             return 0
-        each = RUN_OVERHEAD + self.table.size_bytes // (self.table.count or 1)
-        return max(1, min(MAX_READ_AHEAD, CACHE_BYTES // each // (keys or 1)))
+        message_bytes = RUN_OVERHEAD + self.table.size_bytes // (self.table.count or 1)
+        return max(1, min(MAX_READ_AHEAD, CACHE_BYTES // message_bytes // (keys or 1)))
 
     def add(self, level: int, run: Run, lines: Sequence[KeyLine], keys: int) -> None:
-        """Park held messages, each in its line. `keys` is the number of keys that share the cache."""
+        """Add fetched messages to the waiting lists of their ordering keys, which are given in `lines`.
+
+        `keys` is the number of ordering keys among which the cache is divided.
+        """
         self.levels[level].park(run.span)
         run = run.in_index().held(counted=True)  # Most are delivered next, which then needs no copy.
         first = number_of(level, run.first)
@@ -69,7 +85,10 @@ class ParkedMessages:
                 self.cache_bytes += RUN_OVERHEAD + size
 
     def take(self, number: int) -> tuple[Run, KeyLine]:
-        """Make a cached message an ordinary held one, and return it with its line."""
+        """Take a cached message out of its ordering key's waiting list, and return the message and that list.
+
+        The message stays unacknowledged in the queue's storage.
+        """
         run = self.cache.pop(number).held(counted=False)
         self.cache_bytes -= _memory_of(run)
         level = -(number >> RANK)
@@ -77,7 +96,11 @@ class ParkedMessages:
         return run.at_level(level) if level else run, self.table.remove(number)
 
     def fetch(self, numbers: Sequence[int], *, counted: bool) -> list[Run]:
-        """Deliver ascending messages whose contents are cached, like `BackingQueue.fetch`."""
+        """Return messages for delivery that have finished waiting for their ordering key.
+
+        `numbers` identifies them, in ascending order. They must be in the cache, and are removed from it. See
+        `BackingQueue.fetch`.
+        """
         fetched: list[Run] = []
         for rank, group in groupby(numbers, RANK.__rrshift__):
             runs = []
@@ -91,9 +114,10 @@ class ParkedMessages:
         return fetched
 
     async def load(self, numbers: Iterable[int], on_damaged: Callable[[int, KeyLine], None], *, contents: bool) -> None:
-        """Bring the first few thousand of these messages into the cache, or as many as fit in one read.
+        """Read waiting messages from disk into the cache, in the order of `numbers`.
 
-        Removes the messages that are damaged, and passes each to `on_damaged` with its line.
+        One call loads at most a few thousand messages, or as many as fit in one read. A damaged message is removed, and
+        `on_damaged` is called with its number and the waiting list of its ordering key.
         """
         for level, group in groupby(sorted(self._select(numbers)), lambda number: span_of(number).level):
             wanted = list(group)
@@ -122,7 +146,7 @@ class ParkedMessages:
         queue = self.levels[level]
         wanted = list(ranges(number + (level << RANK) for number in numbers))
         read = await queue.read_parked(_bridged(wanted))
-        runs = [part for each in read for run in each for part, is_wanted in divided(run, wanted) if is_wanted]
+        runs = [part for group in read for run in group for part, is_wanted in divided(run, wanted) if is_wanted]
         if contents:
             # A message without its body stays, so that the backing queue counts it as lost.
             runs += await queue.contents_of([run for run in runs if run.contents is None])
@@ -141,7 +165,10 @@ class ParkedMessages:
 
 
 def _bridged(wanted: Sequence[range]) -> list[range]:
-    """Join ascending ranges across small gaps, which cost less to read than a separate read does."""
+    """Merge ascending ranges of sequence numbers that are at most `MAX_GAP` apart.
+
+    Reading the few unwanted messages between them costs less than a separate disk read.
+    """
     joined: list[range] = []
     for seqs in wanted:
         if joined and seqs.start - joined[-1].stop <= MAX_GAP:

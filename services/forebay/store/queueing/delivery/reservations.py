@@ -1,19 +1,23 @@
-"""Keeps a worker's messages for it while it reconnects, and returns the jobs that it names. No I/O.
+"""Keeps a consumer's unacknowledged messages for it while it reconnects, and then hands them back. No I/O.
 
-A worker is a consumer with a `WorkerStart`. When its stream breaks, its deliveries stay outstanding for
-`RESERVATION_SECONDS`, and so keep their keys' turns. Its next stream names its jobs. Each one is in one of three cases:
+This applies to workers, which are consumers that send a `WorkerStart`. When a worker's stream breaks, its deliveries
+stay outstanding for `RESERVATION_SECONDS`, and keep blocking their ordering keys. On its next stream, the worker lists
+the messages that it still has (its jobs). For each job, one of three cases applies:
 
-- Its message is reserved for the worker, or is held by `UnownedMessages`. It returns at once.
-- Its message is elsewhere in the queue, after a start or a reservation that has ended. The job is *awaited*: it returns
-  when the message is next fetched, for whichever consumer. A job therefore never overtakes a message of its key.
-- Its message has gone, or another consumer has had it since. The job is lost.
+- The message was kept for this worker, or is held back after a restart (`UnownedMessages`). It is handed back at once.
+- The message is back in the queue, because the queue restarted or the worker was late. The job is *awaited*: the
+  message is handed back when the queue next fetches it for any consumer. It therefore never overtakes an earlier
+  message with the same ordering key.
+- The message is gone, or another consumer has received it since. The job is *lost*, and the worker is told so.
 
-A crash can lose the acknowledgement of a key's earlier message. If that one runs again, the later job must run again
-too, or their effects would end in the wrong order. Such a job is lost as well; see `UnownedMessages.first_repeated`.
-So is one whose message has provably never been delivered, because the volume was restored from a snapshot.
+A job is lost in two more cases. First, a crash can undo the acknowledgement of an earlier message with the same key. If
+that message is processed again, the job must be repeated after it to keep the order; see
+`UnownedMessages.first_repeated`. Second, the volume may have been restored from a snapshot, in which the message has
+never been delivered.
 
-After a start, only delivery counts tell which of two workers has had a message last, and a `deliveryLimit` leaves some
-deliveries uncounted. Such a job is *contested*: it returns only once the other workers have had time to name it too.
+After a restart, two workers may list the same message, and only delivery counts show which of them had it last. With a
+`deliveryLimit`, some deliveries are not counted, so the counts may not tell. Such a job is *contested*: it is handed
+back only after the other workers have had time to reconnect and list it too.
 
 docs/contributing/store-queues.md has the table of all states and events.
 """
@@ -40,74 +44,117 @@ from forebay.store.queueing.queue_core import QueueCore
 
 RESERVATION_SECONDS = 5.0
 MAX_PASSED = 1000
-"""Messages that are passed over to reach an awaited one, or one that no worker can be running."""
+"""Maximum number of messages that the queue skips to find one that a reconnected worker still has.
+
+After a restart, the queue also holds back messages for workers that have yet to reconnect. Once it holds this many, it
+stops looking further for messages to give to workers.
+"""
 MAX_FORMER_OWNERS = 1000
 SECOND_ATTEMPT = 2
 NOBODY = b"-"
-"""The former owner of a message whose worker may name an outdated job."""
+"""Dummy worker ID that matches no real worker.
+
+It is recorded as a message's last owner if the real owner must not get the message back, but may still ask for it.
+"""
 
 
 @dataclass(eq=False, slots=True)
 class WorkerStream:
-    """A worker's latest stream, which may have broken."""
+    """The state of the latest Consume stream of a worker, which may have broken.
+
+    A worker is a consumer whose unsettled deliveries the queue keeps for it while it reconnects.
+    """
 
     consumer: Consumer
     id: bytes
     number: int
     named: Sequence[int]
-    """The positions of the jobs that it has named."""
+    """The queue positions of the messages that the worker said it still had when it opened this stream."""
     awaited: set[int] = field(default_factory=set)
-    """Those of them that have yet to be fetched."""
+    """The queue positions of the messages that are still to be handed back to this reconnected worker.
+
+    The worker says that it still has them, and gets each when the queue next fetches it.
+    """
     outdated: dict[int, int] = field(default_factory=dict)
-    """The delivery counts of those that must run again. The worker may miss that report, and name them once more."""
+    """The messages that this worker had but must give up, because they have to be processed again.
+
+    It maps each queue position to the delivery count that the worker reported. The worker may miss the notification,
+    and list the same messages again when it next reconnects.
+    """
     busy_since: float = inf
-    """Once it has broken: when the `ackTimeout` of its oldest delivery began."""
+    """The monotonic time from which the `ackTimeout` of the worker's oldest unsettled delivery is measured.
+
+    It is recorded when the worker's stream breaks.
+    """
     was_alone: bool = False
-    """Whether it was the queue's only consumer when it broke."""
+    """Whether the worker was the queue's only consumer when its stream broke."""
     yields_expiring: bool = False
-    """See `WorkerStart`."""
+    """Whether messages kept for the disconnected worker may go to others when about to expire; see `WorkerStart`."""
     yielded: tuple[int, ...] = ()
-    """The positions of the messages that have left its reservation early."""
+    """The queue positions of messages that were taken from this worker while it was disconnected.
+
+    They were released to other consumers before the worker's time to reconnect had ended.
+    """
 
 
 class NamedJob(NamedTuple):
-    """An entry of `WorkerStart.jobs`."""
+    """A message that a reconnecting worker says it still has, from `WorkerStart.jobs`.
+
+    The worker is processing it, or has finished but does not know whether its settlement arrived.
+    """
 
     stream: WorkerStream
     number: int
-    """Its delivery number in that stream."""
+    """The delivery number under which the worker acknowledges this message on its new stream."""
     name: pb.JobName
     busy_since: float
-    """When its `ackTimeout` began; infinite if that happens when it returns."""
+    """Monotonic time at which the worker began to process the message, from which `ackTimeout` is measured.
+
+    It is infinite if the timeout starts only when the message is handed back to the worker.
+    """
     named_at: float
     was_reserved: bool = False
 
     @property
     def recency(self) -> tuple[int, float]:
-        """The highest of a message's jobs is the latest. In doubt, a running one counts as later than a result."""
+        """A sort key that shows which of several workers that list the same message received it last.
+
+        The higher delivery count is the later one. If the counts are equal, a worker that is still processing the
+        message counts as later than one that has finished.
+        """
         return self.name.deliveries, self.busy_since if self.name.running_ms else -inf
 
 
 class EndedJobs(NamedTuple):
-    """Reports jobs as lost after a commit. Until then, their results are needed in case of a crash."""
+    """Waits for the next commit, then tells a reconnected worker that it cannot ack some finished messages.
+
+    The queue no longer has these messages for the worker. Until the commit, a crash could bring them back, so the
+    worker must keep its results that long.
+    """
 
     jobs: list[NamedJob]
 
     def committed(self) -> None:
-        """See `CommitWaiter`."""
+        """Tell the reconnected worker that these messages are no longer its own, now that the commit is complete."""
         for job in self.jobs:
             _report_lost(job)
 
     def failed(self, reason: str) -> None:
-        """See `CommitWaiter`. The worker names the jobs again."""
+        """Do nothing if the commit fails; see `CommitWaiter`.
+
+        The worker lists these messages again when it reconnects.
+        """
 
 
 class Reservations:
-    """The workers of one queue.
+    """Keeps the unacknowledged messages of a queue's disconnected workers, and hands them back on reconnect.
+
+    A worker is a consumer that resumes its work after a reconnect.
 
     Args:
-        take_back: Returns deliveries of a consumer that has ended to the queue, and blames one if so told.
-        on_resumed: Called with a job that has become outstanding again, and its message.
+        take_back: Requeues deliveries of a disconnected consumer. If its last argument is True, it counts one of them
+            as a failed attempt.
+        on_resumed: Called when a message has been handed back, with the worker's request for it and the message.
     """
 
     def __init__(
@@ -121,24 +168,45 @@ class Reservations:
         self._on_resumed = on_resumed
         self.unowned = UnownedMessages(core)
         self.streams: dict[bytes, WorkerStream] = {}
-        """By worker ID."""
+        """The state of each worker's latest Consume stream, by worker ID.
+
+        A worker is a consumer whose unsettled deliveries the queue keeps for it while it reconnects.
+        """
         self.awaited: dict[int, NamedJob] = {}
-        """By position."""
+        """The messages that reconnected workers say they still have, by queue position.
+
+        Each is handed back to its worker when the queue next fetches it.
+        """
         self._broken: dict[WorkerStream, float] = {}
-        """The end of each reservation, ascending."""
+        """The streams of disconnected workers, each with its monotonic deadline to reconnect, earliest first.
+
+        Until the deadline, the queue keeps the worker's unsettled deliveries for it.
+        """
         self.expiring: dict[WorkerStream, ExpiringJobs] = {}
-        """For the broken streams that have any."""
+        """For each disconnected worker, its reserved messages that would expire before its time to reconnect ends."""
         self._has_waited_for_rivals = False
-        """From then on, `unowned` waits only for the jobs that follow contested ones."""
+        """Whether the queue has finished waiting, after a restart, for workers that may list the same message.
+
+        From then on, it waits only until the remaining messages that reconnected workers have listed are handed back.
+        """
         self._last_awaited = 0
-        self._may_pass = 0
-        """Ready messages that the next search may pass over. It would be too slow at every dispatch."""
+        self._skip_allowance = 0
+        """Number of ready messages that the next `search` may skip to find those that reconnected workers have.
+
+        It drops to 0 once a search has skipped any, because skipping them again at every dispatch would be too slow.
+        """
         self._former_owners: dict[int, bytes] = {}
-        """With an ordering key: the worker that last lost each position. Delivery counts do not always tell."""
+        """The ID of the worker that last had each requeued message, by queue position.
+
+        It is kept for queues with an ordering key, because delivery counts do not always show who had a message last.
+        """
 
     # Streams
     def find_replaced(self, start: pb.WorkerStart) -> Consumer | None:
-        """Return the worker's earlier stream if that still seems open. Raises if the new one is itself outdated."""
+        """Return the consumer of this worker's earlier stream if that still seems open, or else None.
+
+        Raises `UnavailableError` if the worker has already opened a stream with the same or a higher number.
+        """
         earlier = self.streams.get(start.id)
         if earlier and earlier.number >= start.stream:
             problem = f"start.worker.stream is {start.stream}, but this worker has opened stream {earlier.number}"
@@ -146,7 +214,10 @@ class Reservations:
         return earlier.consumer if earlier and earlier not in self._broken else None
 
     def resume(self, consumer: Consumer, start: pb.WorkerStart, incarnation: str, others: Iterable[Consumer]) -> None:
-        """Register a worker's new stream, and decide on the jobs that it names. `others` may hold deliveries."""
+        """Register a worker's new stream, and decide which of the messages that it still has it may keep.
+
+        `others` are the consumers that may hold those messages instead.
+        """
         self.unowned.begin_wait(RESERVATION_SECONDS)
         stream = WorkerStream(consumer, start.id, start.stream, array("Q", (name.position for name in start.jobs)))
         stream.yields_expiring = start.yields_expiring
@@ -167,7 +238,7 @@ class Reservations:
             self._take_over(earlier, jobs)
         self.streams[start.id] = stream
         available = self._find_available(sorted(jobs), [*others, *self.absent]) if jobs else ()
-        self._turn_down([jobs.pop(position) for position in jobs.keys() - available])
+        self._report_unavailable([jobs.pop(position) for position in jobs.keys() - available])
         for position, job in jobs.items():
             if self._may_return(job):
                 self._await(job, self.unowned.held.pop(position, None))
@@ -175,7 +246,12 @@ class Reservations:
                 _report_outdated(job)
 
     def _take_over(self, earlier: WorkerStream, jobs: dict[int, NamedJob]) -> None:
-        """End a reservation whose worker is back. Leave only those in `jobs` that were awaited or yielded."""
+        """Move the deliveries that were kept for a worker's earlier stream to its new stream.
+
+        `jobs` has the messages that the worker says it still has, by position, and handled entries are removed from it.
+        Two kinds remain: messages that the earlier stream was still waiting to get back, and messages that were
+        requeued early because they were about to expire.
+        """
         outstanding = earlier.consumer.outstanding
         oldest = outstanding.oldest
         named_before = set(earlier.named)
@@ -188,12 +264,18 @@ class Reservations:
                 self._await(job._replace(busy_since=busy_since, was_reserved=True), span, is_certain=is_certain)
         for position in jobs.keys() & earlier.awaited:
             jobs[position] = jobs[position]._replace(was_reserved=self.awaited[position].was_reserved)
-        self._turn_down([jobs.pop(position) for position in jobs.keys() - earlier.awaited.union(earlier.yielded)])
+        self._report_unavailable(
+            [jobs.pop(position) for position in jobs.keys() - earlier.awaited.union(earlier.yielded)]
+        )
         earlier.consumer.resuming = True  # No message has killed the worker.
         self._end(earlier)
 
-    def _turn_down(self, jobs: Sequence[NamedJob]) -> None:
-        """Report jobs as lost whose settlements may have arrived: running ones at once."""
+    def _report_unavailable(self, jobs: Sequence[NamedJob]) -> None:
+        """Tell a reconnected worker that it cannot keep these messages.
+
+        For messages that it is still processing, it is told at once. For finished ones, it is told after the next
+        commit, because their acknowledgements may have arrived already but not be durable yet.
+        """
         for job in jobs:
             if job.name.running_ms:
                 _report_lost(job)
@@ -212,7 +294,11 @@ class Reservations:
                 self.expiring[stream] = expiring
 
     def yield_expiring(self, taker: Consumer, *, is_alone: bool) -> None:
-        """Return the reserved messages that are on offer to the queue, if a consumer that waits could take them."""
+        """Requeue the messages that are reserved for disconnected workers but are about to expire.
+
+        This is done only if the consumer `taker` is allowed to receive them. `is_alone` says that it is the only
+        consumer.
+        """
         for stream, expiring in list(self.expiring.items()):
             if not expiring.offered or stream not in self.expiring:
                 continue
@@ -223,7 +309,10 @@ class Reservations:
                 self._yield(stream, numbers)
 
     def _yield(self, stream: WorkerStream, numbers: Sequence[int]) -> None:
-        """End a part of a reservation. As at its end, only the oldest job of the whole stream counts as failed."""
+        """Requeue some of the deliveries that are reserved for a disconnected worker.
+
+        Only the oldest of all the worker's deliveries can count as a failed attempt, and only if it is among them.
+        """
         consumer = stream.consumer
         has_oldest = numbers[0] == consumer.outstanding.oldest
         is_blamed = has_oldest and not consumer.resuming
@@ -237,7 +326,7 @@ class Reservations:
         self._take_back(consumer, spans, is_blamed)
 
     def forget(self, consumer: Consumer) -> None:
-        """Forget a worker, before its outstanding deliveries return to the queue."""
+        """Delete the state kept for a worker. Call it before the worker's unsettled deliveries are requeued."""
         stream = self.streams.pop(consumer.worker_id)
         self._broken.pop(stream, None)
         self.expiring.pop(stream, None)
@@ -261,13 +350,16 @@ class Reservations:
 
     @property
     def absent(self) -> list[Consumer]:
-        """The consumers whose deliveries are reserved."""
+        """The disconnected workers whose deliveries are being kept for them."""
         return [stream.consumer for stream in self._broken if stream.consumer.outstanding.count]
 
     @property
     def due_at(self) -> float | None:
-        """The monotonic time at which to call `expire`, if any."""
-        times = (self._next_end, *(each.due_at for each in self.expiring.values()))
+        """The monotonic time at which `expire` next has work, such as giving up on a disconnected worker.
+
+        It is None if nothing is scheduled.
+        """
+        times = (self._next_end, *(jobs.due_at for jobs in self.expiring.values()))
         return min((at for at in times if at is not None), default=None)
 
     @property
@@ -276,7 +368,10 @@ class Reservations:
         return min((at for at in times if at is not None), default=None)
 
     def expire(self, now: float) -> bool:
-        """End the reservations that are over at a monotonic time, and return whether to dispatch."""
+        """End the reservations of the disconnected workers whose time to reconnect is over.
+
+        Returns whether anything has changed, in which case the caller should dispatch messages.
+        """
         has_expired = False
         for expiring in self.expiring.values() if now < inf else ():
             has_expired |= expiring.advance(now)
@@ -289,12 +384,16 @@ class Reservations:
         return has_expired
 
     def _end_wait(self, now: float) -> None:
-        """Return the contested jobs. Later jobs of their keys then need time to return before they are overtaken."""
+        """End the wait, after a restart, for further workers to reconnect and list the messages that they have.
+
+        Each message that was held back in case another worker lists it too now goes to the worker that has listed it.
+        If other listed messages have yet to be handed back, the wait is extended so that no message overtakes them.
+        """
         if now == inf:
             self.unowned.end_wait()
             return
         purged = self.awaited.keys() - self._find_available(sorted(self.awaited), ())
-        self._turn_down([self._stop_awaiting(position) for position in purged])
+        self._report_unavailable([self._stop_awaiting(position) for position in purged])
         contested = self.awaited.keys() & self.unowned.held.keys()
         self._has_waited_for_rivals = True
         for position in sorted(contested):
@@ -306,7 +405,10 @@ class Reservations:
 
     # Named jobs
     def _find_available(self, positions: Sequence[int], holders: Iterable[Consumer]) -> set[int]:
-        """Return those of some ascending positions that have a message, which no consumer holds."""
+        """Return those of the ascending queue `positions` whose message exists and is free.
+
+        A message is free unless one of the consumers in `holders` has it as an unsettled delivery.
+        """
         backing = self._core.backing
         levels = get_levels(backing)
         available = set() if levels else set(positions)
@@ -321,7 +423,10 @@ class Reservations:
         return available
 
     def _may_return(self, job: NamedJob) -> bool:
-        """Return False if a job without a reservation has timed out, or another run may have followed it."""
+        """Return whether a reconnected worker may get back a message that was not reserved for it.
+
+        It may not if it has exceeded `ackTimeout`, or if the message may have been delivered again since.
+        """
         rival = self.awaited.get(job.name.position)
         if rival and (rival.was_reserved or rival.recency >= job.recency):
             return False
@@ -335,7 +440,11 @@ class Reservations:
         return job.name.position >= self.unowned.first_repeated
 
     def _is_contested(self, job: NamedJob, message: Run) -> bool:
-        """Return whether another worker may yet name a later job of a keyed message, which its count would not show."""
+        """Return whether another worker may have received this message more recently, and may still reconnect.
+
+        That can happen after a restart, in a queue with an ordering key and a delivery limit. Some deliveries are not
+        counted there, so the message's delivery count cannot rule out a later one.
+        """
         spec = self._core.spec
         if job.was_reserved or self._has_waited_for_rivals or not (spec.ordering_key and spec.delivery_limit):
             return False
@@ -344,7 +453,12 @@ class Reservations:
         return not is_count_exact and self.unowned.includes(message) and _is_message_of(job.name, message)
 
     def _await(self, job: NamedJob, held: Span | None, *, is_certain: bool = False) -> None:
-        """Return a job now if its message is `held` and can be identified, and otherwise when that is fetched."""
+        """Hand a message back to the reconnected worker that says it still has it, now or later.
+
+        It is handed back now if three conditions hold: the message is already out of the queue (`held`), its identity
+        is certain or can be checked in memory, and no other worker may have had it since. Otherwise the worker's
+        request is recorded, and handled later, normally when the queue next fetches the message.
+        """
         backing = self._core.backing
         position = job.name.position
         if held:
@@ -360,12 +474,16 @@ class Reservations:
         if position in self.awaited:
             _report_lost(self._stop_awaiting(position))
         self._last_awaited = max(self._last_awaited, position) if self.awaited else position
-        self._may_pass = MAX_PASSED
+        self._skip_allowance = MAX_PASSED
         self.awaited[position] = job
         job.stream.awaited.add(position)
 
     def _requeue(self, message: Run, *, was_delivered: bool) -> None:
-        """Make a held message ready without using an attempt. Its count still shows that it has been delivered."""
+        """Requeue a message without counting a failed delivery attempt.
+
+        With `was_delivered`, its delivery count is raised to at least 1, so that it shows as redelivered. That is not
+        done if the delivery limit is 1.
+        """
         least = was_delivered and self._core.spec.delivery_limit != 1
         set_deliveries(self._core.backing, message.span, max(delivery_count(message), int(least)))
         self._core.backing.requeue([message.span])
@@ -376,7 +494,11 @@ class Reservations:
         return job
 
     def _hand_over(self, job: NamedJob, message: Run) -> bool:
-        """Give a held message to a job's worker and return True, or else report the job as lost."""
+        """Give a fetched message back to the reconnected worker that says it still has it, and return True.
+
+        If the message cannot be the one that the worker describes in `job`, tell the worker that it cannot keep it, and
+        return False.
+        """
         if not _is_message_of(job.name, message):
             _report_lost(job)
             return False
@@ -399,7 +521,11 @@ class Reservations:
 
     # Dispatching
     def sift(self, runs: list[Run], *, for_worker: bool) -> list[Run]:
-        """Return the fetched messages that a consumer may have. The others go to their workers, or wait for them."""
+        """Filter out the fetched messages that belong to reconnecting workers, and return the rest for delivery.
+
+        A message that a reconnected worker says it still has is handed back to that worker. After a restart, a message
+        that a worker may still be processing is held back until that worker has had time to reconnect.
+        """
         may_wait = for_worker and self.unowned.until is not None
         if not (may_wait or self.awaited):
             return runs
@@ -421,10 +547,13 @@ class Reservations:
         return others
 
     def search(self, order: KeyOrderedQueue | None) -> None:
-        """Fetch the awaited messages that are near the head, since no consumer may be asking for any."""
+        """Fetch messages near the head of the queue, to hand back those that reconnected workers still have.
+
+        This is needed because no consumer may be asking for messages.
+        """
         backing = self._core.backing
         passed: list[Run] = []
-        while self.awaited and len(passed) <= self._may_pass and self._can_reach_awaited(order):
+        while self.awaited and len(passed) <= self._skip_allowance and self._can_reach_awaited(order):
             if runs := backing.fetch(1, MAX_BATCH_BYTES, counted=False):
                 passed += self.sift(runs, for_worker=True)
                 continue
@@ -432,7 +561,7 @@ class Reservations:
                 order.read_on()
             break
         if passed:
-            self._may_pass = 0
+            self._skip_allowance = 0
             backing.requeue(spans_of(passed))
 
     def _can_reach_awaited(self, order: KeyOrderedQueue | None) -> bool:
@@ -444,14 +573,21 @@ class Reservations:
         return head is not None and self._core.backing.position(head.span) <= self._last_awaited
 
     def note_repeated(self, runs: Sequence[Run]) -> None:
-        """Note deliveries of a queue with an ordering key."""
+        """Record deliveries in a queue with an ordering key, since they may repeat deliveries from before a crash.
+
+        If a message is processed again, later messages must be processed again too, to keep the order. Reconnected
+        workers that still wait to get such later messages back are told that they cannot keep them.
+        """
         if self.unowned.note_delivered(runs):
             for position, job in list(self.awaited.items()):
                 if self._is_overtaken(job):
                     _report_outdated(self._stop_awaiting(position))
 
     def has_former_owner(self, runs: Sequence[Run]) -> bool:
-        """Return whether a worker that has lost one of these keyed messages may still name it."""
+        """Return whether any of these messages was taken away from a worker that may still ask to get it back.
+
+        This is tracked only in queues with an ordering key.
+        """
         if not self._former_owners:
             return False
         return any(not self._former_owners.keys().isdisjoint(self._positions(run)) for run in runs)
@@ -461,7 +597,10 @@ class Reservations:
         return range(first, first + len(run))
 
     def holds_up(self, consumer: Consumer, ready: int, *, is_alone: bool) -> bool:
-        """Return whether a consumer must wait, mostly because it would overtake a message whose order it relies on."""
+        """Return whether a consumer must wait for disconnected workers before it gets more messages.
+
+        The usual reason is that it would overtake a message which such a worker may be processing.
+        """
         spec = self._core.spec
         unowned = len(self.unowned.held) if consumer.worker_id else 0
         if spec.single_active_consumer:
@@ -474,12 +613,16 @@ class Reservations:
         if consumer.needs_order:
             return bool(unowned or self.absent)
         if consumer.worker_id and is_alone and not spec.ordering_key:  # A restart of the only worker keeps the order.
-            return bool(unowned) or any(each.was_alone and each.consumer.outstanding.count for each in self._broken)
+            return bool(unowned) or any(old.was_alone and old.consumer.outstanding.count for old in self._broken)
         return unowned >= (MAX_PASSED if ready else 1)
 
 
 def _is_message_of(name: pb.JobName, message: Run) -> bool:
-    """Return whether a message has had no delivery after a job's and, if it is in memory, matches the job's name."""
+    """Return whether `message` can be the one that a reconnected worker describes in `name`.
+
+    It must not have been delivered again since the worker received it. If its contents are in memory, its arrival time
+    and checksum must match too.
+    """
     if delivery_count(message) > name.deliveries + 1:
         return False
     if message.contents is None:
@@ -498,7 +641,11 @@ def _report_outdated(job: NamedJob) -> None:
 
 
 def _drop_outdated(earlier: WorkerStream, jobs: dict[int, NamedJob]) -> None:
-    """Remove the results that cannot be told from those which a worker's earlier stream has lost."""
+    """Remove from `jobs` the finished messages that the worker was already told to give up.
+
+    `jobs` has the messages that the worker has listed on its new stream. It has missed the notification on its
+    `earlier` stream, so it is told again.
+    """
     for position, deliveries in earlier.outdated.items():
         job = jobs.get(position)
         if job and job.name.deliveries == deliveries and not job.name.running_ms:

@@ -17,11 +17,14 @@ CHECK_SECONDS = 0.025
 """Interval between checks of the process's memory, while there are streams."""
 
 Box = list[bytes]
-"""A serialized message, until it is taken out."""
+"""A list that holds one serialized message until it is popped, so that gRPC's iterators do not retain it."""
 
 
 class PublishRelay:
-    """Paces the streams as the primary does. A request counts until the primary has received it."""
+    """Passes clients' publish requests from a mirror to the primary, within a memory budget.
+
+    Each request counts against the budget until it has been sent to the primary.
+    """
 
     def __init__(self, process: ProcessMemory = PROCESS) -> None:
         self.shares = MemoryShares.of(StoreSpec())
@@ -29,14 +32,20 @@ class PublishRelay:
         self._intake = Intake(self.shares.intake, self.shares.largest_message, process.can_receive, process.spare)
         self._streams = 0
         self._pinned: dict[Any, int] = {}
-        """The size of each call's request that waits for the primary, while it counts against the budget."""
+        """For each forwarded call, the size in bytes of the request that waits to be sent to the primary.
+
+        These bytes count against the mirror's memory budget.
+        """
         self._responding: dict[Any, float] = {}
         """The calls whose client is being sent a response, with the time at which that began."""
         self._timer: asyncio.TimerHandle | None = None
 
     @contextmanager
     def relay(self, requests: AsyncIterator[Box], call: Any, shed: Callable[[], None]) -> Iterator[None]:
-        """Write a client's requests to a call during the block. `shed` has to end the stream when memory runs out."""
+        """Forward a client's publish requests to `call`, the call to the primary, during the `with` block.
+
+        `shed` is called to end the stream when memory runs out.
+        """
         sending = asyncio.ensure_future(self._send(requests, call, shed))
         self._streams += 1
         if self._timer is None:
@@ -49,7 +58,10 @@ class PublishRelay:
 
     @contextmanager
     def responding(self, call: Any) -> Iterator[None]:
-        """Note that a response of a call is being written to its client during the block."""
+        """Record that the mirror is writing a response of `call` to its client during the `with` block.
+
+        This is used to detect clients that have stopped reading their publisher confirms.
+        """
         self._responding[call] = asyncio.get_running_loop().time()
         try:
             yield
@@ -73,7 +85,7 @@ class PublishRelay:
     async def _send(self, requests: AsyncIterator[Box], call: Any, shed: Callable[[], None]) -> None:
         previous: int | None = None
         with suppress(AioRpcError, asyncio.InvalidStateError):  # the call has ended, and its responses say why
-            while box := await self._intake.read(requests, lambda each: len(each[0]), previous, shed):
+            while box := await self._intake.read(requests, lambda item: len(item[0]), previous, shed):
                 size = len(box[0])
                 self._process.expect(size)
                 # A small first request may only name the publisher, and says nothing about the next.
