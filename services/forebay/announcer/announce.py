@@ -5,7 +5,7 @@ from enum import StrEnum
 
 ANNOUNCER_ID_BYTES = 4
 MAX_HOPS = 8
-"""An announce that has passed this many announcers is taken for a loop."""
+"""Maximum number of announcers that may forward one announce before it is treated as a forwarding loop."""
 MAX_VIA_BYTES = MAX_HOPS * ANNOUNCER_ID_BYTES
 
 
@@ -30,15 +30,15 @@ class Announce:
     """One client's announce. Treat it as immutable."""
 
     info_hash: bytes
-    """20 bytes."""
+    """The torrent's info hash, 20 bytes long."""
     peer_id: bytes
-    """20 bytes."""
+    """The client's peer ID, 20 bytes long."""
     port: int
-    """1 to 65535; 0 only with `STOPPED`."""
+    """The client's listening port, from 1 to 65535. It may be 0 only with `STOPPED`."""
     uploaded: int
-    """Bytes."""
+    """Bytes that the client has uploaded."""
     downloaded: int
-    """Bytes."""
+    """Bytes that the client has downloaded."""
     left: int | None
     """Bytes still to download. None means unknown, which counts as a leecher."""
     event: Event
@@ -53,4 +53,4 @@ class Announce:
     no_peer_id: bool = False
     """Whether to omit peer ids from peer dictionaries."""
     via: bytes = b""
-    """The IDs of the announcers that have forwarded it, in order."""
+    """The concatenated IDs of the announcers that have forwarded this announce, in order."""

@@ -24,14 +24,14 @@ class AnnouncerEnvironment:
     """Settings that come from the hosting process, not from the configuration."""
 
     managed_url: ManagedUrl | None
-    """Returns the URL of a managed Spill's server; None if this process cannot run one."""
+    """Function that returns the Redis URL of a managed Spill. None if this process cannot run a Redis server."""
     address: str = "127.0.0.1"
     """Listen address to use if the Announcer specifies none."""
 
 
 @dataclass
 class Selection(BaseSelection[Announcer]):
-    """The resources of one announcer."""
+    """The resources that configure one announcer: the Announcer, its Spill and its Forwarders."""
 
     durability: Durability | None = None
     """Durability of the Spill; None without a valid Spill."""
@@ -41,8 +41,8 @@ class Selection(BaseSelection[Announcer]):
     paused: list[ForwarderSpec] = field(default_factory=list)
 
     def is_child(self, result: ResourceResult) -> bool:
-        """Return whether a result belongs to one of the selected Forwarders."""
-        return result.kind == "Forwarder" and any(each.name == result.name for each in (*self.forwarders, *self.paused))
+        """Return whether `result` reports on one of this announcer's Forwarder resources, including a paused one."""
+        return result.kind == "Forwarder" and any(spec.name == result.name for spec in (*self.forwarders, *self.paused))
 
 
 def select(document: ConfigDocument, identity: NamespacedName, managed_url: ManagedUrl | None) -> Selection:

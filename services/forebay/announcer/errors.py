@@ -34,7 +34,10 @@ class RefusedError(AnnouncerError):
     """A valid request is declined. The message is ASCII and is sent to the client."""
 
     def __init__(self, reason: str, retry_after: float | None = None) -> None:
-        """`retry_after` is the number of seconds until the client may retry, or None if retrying will not help."""
+        """Create the error.
+
+        `retry_after` is the number of seconds until the client may retry, or None if retrying will not help.
+        """
         super().__init__(reason)
         self.retry_after = retry_after
 

@@ -80,7 +80,10 @@ def swarm(info_hash: bytes, stats: SwarmStats) -> pb.Swarm:
 
 
 def forwarder(status: ForwarderStatus, wall: float) -> pb.Forwarder:
-    """Convert the status of an unpaused forwarder, taken at the Unix time `wall`, to its message."""
+    """Convert the status of an upstream tracker that is not paused to its protobuf message.
+
+    `wall` is the Unix time at which the status was taken.
+    """
     return pb.Forwarder(
         name=status.name,
         tracker=tracker_origin(status.url),

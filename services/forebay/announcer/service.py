@@ -74,7 +74,7 @@ class AnnouncerService(SpillingService[Announcer, Selection]):
             self._tracker = self._servicer.tracker = tracker
         else:
             rejected = selection.rejected("Forwarder")
-            kept = [each.spec for each in tracker.dispatcher.forwarders.all() if each.name in rejected]
+            kept = [state.spec for state in tracker.dispatcher.forwarders.all() if state.name in rejected]
             tracker.configure(spec, [*forwarders, *kept], paused)
         violations: Violations = {}
         persist_jobs = partial(tracker.persist_jobs, tasks=self._tasks)
@@ -106,7 +106,7 @@ class AnnouncerService(SpillingService[Announcer, Selection]):
         return [*service_metrics(self._tracker), *self._spill_metrics()] if self._tracker else ()
 
     def degradations(self) -> Sequence[Degradation]:
-        """Return the current degradations."""
+        """Return the announcer's current problems, such as a disabled upstream tracker or a failed listener."""
         if self._tracker is None or self._applied is None:
             return [NOT_CONFIGURED]
         return [*degradations(self._tracker), *self._spill_degradations()]
@@ -117,25 +117,25 @@ class AnnouncerService(SpillingService[Announcer, Selection]):
 
 
 def degradations(tracker: Tracker) -> list[Degradation]:
-    """Return the degradations of a configured announcer."""
+    """Return the problems of a running announcer, such as disabled upstream trackers or failed listeners."""
     found = [
         Degradation(
             "ForwarderDisabled",
-            f"the forwarder is disabled ({each.reason}): fix the cause, then enable it or change its spec",
+            f"the forwarder is disabled ({state.reason}): fix the cause, then enable it or change its spec",
             "Forwarder",
-            each.name,
+            state.name,
         )
-        for each in tracker.disabled()
+        for state in tracker.disabled()
     ]
     found += [
         Degradation(
             "ForwarderUnavailable",
-            f"the tracker is failing ({each.reason}) and misses new announces; forwarding resumes when it recovers",
+            f"the tracker is failing ({state.reason}) and misses new announces; forwarding resumes when it recovers",
             "Forwarder",
-            each.name,
+            state.name,
         )
-        for each in tracker.dispatcher.forwarders.all()
-        if each.breaker.is_open and not each.disabled
+        for state in tracker.dispatcher.forwarders.all()
+        if state.breaker.is_open and not state.disabled
     ]
     found += [
         Degradation("NotListening", f"{problem} (retrying automatically)")

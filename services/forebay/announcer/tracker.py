@@ -66,13 +66,13 @@ EXPIRY_INTERVAL = 1.0
 SHUTDOWN_GRACE = 5.0
 """Seconds to wait for in-flight upstream requests at shutdown."""
 SYNC_TIMEOUT = 1.0
-"""Maximum seconds that GetQueue waits for jobs to reach Redis."""
+"""Maximum seconds that the `GetQueue` RPC waits for the forwarding jobs to be saved in Redis."""
 FORWARDER_LOG_INTERVAL = 1.0
 """Seconds between checks for forwarder errors to log."""
 REPORT_INTERVAL = 10.0
-"""Seconds between warnings about detached, dropped and discarded jobs."""
+"""Seconds between warnings about forwarding jobs that were dropped, discarded, or set aside for an absent tracker."""
 MIN_NUMWANT = 50
-"""Fewest peers that a forwarder is asked for."""
+"""Minimum `numwant` in a forwarded announce. A client's lower number of wanted peers is raised to this."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -83,11 +83,11 @@ class Tracker:
     """Owns the swarm table, frontends, forwarding and persistence. Requires a running event loop."""
 
     def __init__(self, spec: AnnouncerSpec, directory: Path, clock: Clock) -> None:
-        """`directory` holds the snapshots."""
+        """Build the components. `directory` holds the snapshots."""
         random = SystemRandom()
         self.spec = spec
         self.paused: list[ForwarderSpec] = []
-        """Forwarders with `spec.pause` set."""
+        """Settings of the upstream trackers whose Forwarder resource has `spec.pause` set."""
         # Peer selection need not be unpredictable, and SystemRandom would cost more than the rest of an announce.
         self.table = SwarmTable(swarm_limits(spec.swarms), Random().random)  # noqa: S311
         self.dispatcher = Dispatcher(forwarding_settings(spec), random, clock.monotonic())
@@ -107,7 +107,7 @@ class Tracker:
         self.grpc_handler = GrpcHandler(self.handler)
         self.largest = LargestSwarms(self.table)
         self.jobs: JobStore | None = None
-        """None without a Spill."""
+        """The store of forwarding jobs in Redis, or None without a Spill."""
         self.swarms = SwarmStore(self.table, directory, spec.swarms.snapshot_interval.total_seconds(), clock)
         self.blocked = ForwarderStore(self.dispatcher, directory, clock)
         self._clock = clock
@@ -129,7 +129,7 @@ class Tracker:
         tasks.spawn("announcer job warnings", self._log_job_warnings)
 
     def persist_jobs(self, spill: Spill, tasks: Supervisor) -> None:
-        """Start storing jobs in Redis."""
+        """Start saving the forwarding jobs in Redis, so that they survive a restart."""
         self.jobs = JobStore(self.dispatcher, spill, self._clock, overflow=self._overflow_enabled)
         self.handler.backpressure = self.jobs.backpressure
         tasks.spawn("announcer jobs", self.jobs.run)
@@ -137,7 +137,10 @@ class Tracker:
     def configure(
         self, spec: AnnouncerSpec, forwarders: Sequence[ForwarderSpec], paused: Sequence[ForwarderSpec]
     ) -> None:
-        """Apply everything except the listeners. Unchanged components keep their state."""
+        """Apply new settings to the announcer's components. Unchanged components keep their state.
+
+        This does not bind the HTTP and UDP listeners; `listen` does that.
+        """
         self.spec, self.paused = spec, list(paused)
         self.table.limits = swarm_limits(spec.swarms)
         self.handler.access = access_list(spec.torrents)
@@ -163,14 +166,14 @@ class Tracker:
 
     def disabled(self) -> list[ForwarderStatus]:
         """Return the status of the disabled forwarders."""
-        return [each for each in self.forwarders() if each.condition is ForwarderCondition.DISABLED]
+        return [status for status in self.forwarders() if status.condition is ForwarderCondition.DISABLED]
 
     def queue(self) -> QueueStatus:
-        """Return the status of the queue, the retry schedule and the workers."""
+        """Return the status of forwarding to upstream trackers: its job queue, retry schedule and worker tasks."""
         return self.pool.status()
 
     async def sync(self) -> None:
-        """Wait until the current jobs are in Redis, for at most `SYNC_TIMEOUT`."""
+        """Wait until the current forwarding jobs are saved in Redis, for at most `SYNC_TIMEOUT` seconds."""
         with suppress(TimeoutError):
             async with asyncio.timeout(SYNC_TIMEOUT):
                 await self.dispatcher.jobs.observer.sync()
@@ -247,7 +250,10 @@ class Tracker:
         self.upstream_wait.request_ended(announce.info_hash)
 
     def _real_peers(self, announce: Announce, name: str, response: UpstreamResponse) -> tuple[bytes, bytes]:
-        """Return the IPv4 and IPv6 peers of a response that are not echoes of our own clients."""
+        """Return the IPv4 and IPv6 peers of an upstream response, without false entries.
+
+        A tracker creates those by listing our forwarded announces under this announcer's address.
+        """
         addresses, swarm = set(response.own_addresses), self.table.get_or_empty(announce.info_hash)
         if forwarder := self.dispatcher.forwarders.get(name):
             forwarder.seen_as = sole_echo(announce, response) or forwarder.seen_as

@@ -1,29 +1,39 @@
-"""Makes announces wait while their overflow jobs arrive faster than a working Redis takes them."""
+"""Pauses the handling of announces while forwarding jobs overflow to Redis faster than Redis stores them."""
 
 import asyncio
 
 MAX_WAIT = 2.0
-"""Seconds without a write after which announces go on, because clients need answers more than trackers need jobs."""
+"""Longest pause of announce handling, in seconds. Answering clients matters more than forwarding their announces."""
 
 
 class Backpressure:
-    """Applied and released by the overflow, and obeyed by the frontends."""
+    """Pauses the handling of announces while writes to Redis fall behind.
+
+    The Redis stream for excess forwarding jobs starts and ends the pause. The client-facing servers wait for it.
+    """
 
     def __init__(self) -> None:
         self.pause: asyncio.Future[None] | None = None
-        """Present while announces must wait, and done when that ends."""
+        """A future that completes when announces may be handled again, or None if they are not paused."""
         self._timeout: asyncio.TimerHandle | None = None
-        """It outlasts its expiry until `release`, so that a stalled Redis causes only one pause."""
+        """The timer that ends a pause in announce handling after `MAX_WAIT` seconds.
+
+        After it fires, it stays set until `release` is called. This prevents a stalled Redis from causing a second
+        pause.
+        """
 
     def apply(self) -> None:
-        """Begin a pause, unless one has begun since the last `release`."""
+        """Pause the handling of announces for up to `MAX_WAIT` seconds.
+
+        Once a pause has been started, further calls do nothing until `release` is called.
+        """
         if self._timeout is None:
             loop = asyncio.get_running_loop()
             self.pause = loop.create_future()
             self._timeout = loop.call_later(MAX_WAIT, self._resume)
 
     def release(self) -> None:
-        """End the pause, because there is room again."""
+        """End the pause, because the buffer of jobs to write to Redis has room again."""
         if self._timeout:
             self._timeout.cancel()
             self._timeout = None

@@ -1,20 +1,25 @@
-"""Decides from a forwarder's failures when to suspend it, and for how long.
+"""Decides when failed requests suspend an upstream tracker, and for how long.
 
-One bad torrent must not suspend a working tracker, so only some failures count:
+A tracker is suspended after `FAILURES_TO_OPEN` counted failures with no success in between. When the suspension ends,
+one request is sent as a probe. If the probe fails, the tracker is suspended for twice as long.
 
-- An unknown host, a refused connection or a missing route suspends it at once, because no request can succeed.
-- A timeout or a broken connection counts each time.
-- An invalid response or an HTTP error counts once per torrent. HTTP 400, 403 and 404 do not count soon after a success.
-- A failure reason from the tracker does not count, because it shows that the tracker works. Nor does a local problem.
+One bad torrent must not suspend a working tracker, so failures are treated by their cause:
 
-`FAILURES_TO_OPEN` of them without a success suspend it. Afterwards, one request is sent as a probe. If that fails, the
-suspension doubles.
+- An unknown host, a refused connection or a missing route suspends the tracker at once, because no request can succeed.
+- A timeout or a broken connection is counted each time.
+- An invalid response or an HTTP error is counted once per torrent. HTTP 400, 403 and 404 are not counted soon after a
+  success.
+- A response with a `failure reason` is not counted, because it shows that the tracker works.
+- A problem on the announcer's own side is not counted.
 """
 
 from forebay.announcer.forwarding.outcome import FailureCause
 
 FAILURES_TO_OPEN = 3
-"""Consecutive failures that open the breaker, unless the tracker is plainly unreachable."""
+"""Number of counted failures, with no success in between, after which an upstream tracker is suspended.
+
+An unreachable tracker is suspended after its first failure.
+"""
 FIRST_SUSPENSION = 5.0
 """Seconds before the first probe. The time doubles after each failed probe."""
 RECENT_SUCCESS = 600.0
@@ -26,14 +31,20 @@ _ERROR_RESPONSES = frozenset({FailureCause.REJECTED, FailureCause.SERVER_ERROR, 
 
 
 def is_tracker_fault(cause: FailureCause, since_success: float) -> bool:
-    """Return whether a failure counts against the tracker. A refused torrent or a local problem does not."""
+    """Return whether a failed request counts toward suspending the upstream tracker.
+
+    It does not count if the tracker only refused one torrent, or if the problem is on the announcer's side.
+    """
     if cause is FailureCause.REJECTED:
         return since_success > RECENT_SUCCESS
     return cause in _UNREACHABLE or cause in _UNANSWERED or cause in _ERROR_RESPONSES
 
 
 class CircuitBreaker:
-    """Counts a forwarder's failures since it last worked. While it is open, requests are single probes."""
+    """Counts an upstream tracker's failures since its last success, and decides when to suspend it.
+
+    While the breaker is open, the tracker receives only single probe requests.
+    """
 
     def __init__(self) -> None:
         self._suspensions = 0
@@ -42,7 +53,7 @@ class CircuitBreaker:
 
     @property
     def is_open(self) -> bool:
-        """Whether the forwarder was suspended and has not worked since."""
+        """Whether the upstream tracker was suspended and has not worked since."""
         return self._suspensions > 0
 
     def record_failure(self, cause: FailureCause, info_hash: bytes, max_suspension: float) -> float | None:
@@ -61,6 +72,6 @@ class CircuitBreaker:
         return seconds
 
     def close(self) -> None:
-        """Forget all failures."""
+        """Close the circuit breaker, and reset its counts of failures and suspensions."""
         self._suspensions = self._unanswered = 0
         self._failed_torrents.clear()

@@ -1,17 +1,23 @@
-"""Decides which announces go to which forwarders and when, and handles the results.
+"""Decides which announces are forwarded to which upstream trackers and when, and handles the results.
 
-- A regular announce goes to the forwarders that are due. The client repeats it, so a suspended forwarder can miss it.
-- `stopped` goes to those that know the client, and `completed` and `paused` also to those that are due. The client does
-  not repeat these events, so they are held during a suspension.
-- A client's next event replaces its waiting job, or cancels it if the client stops before the tracker has heard of it.
-- Without room in the queue or the overflow, a first announce is refused, so that its client retries. Others are
-  answered, but not forwarded.
-- A job that its forwarder has no room to hold is discarded if it would delay another forwarder. Otherwise, it stays
-  in the queue.
+A job is one client's announce, addressed to one tracker. The rules are:
 
-The dispatcher does no I/O and has no clock: `now` is always monotonic seconds. Its driver calls `tick` every `TICK`
-seconds, `scale` every second, and `check_requests` frequently while any are in flight. Workers call `take` and
-`finish_job`.
+- A regular announce goes to each tracker whose announce interval has passed. A suspended tracker misses it, which is
+  harmless because the client repeats regular announces.
+- A `stopped` event goes to the trackers that have seen the client. `completed` and `paused` events go to these
+  trackers, and also to trackers whose interval has passed. Clients do not repeat events, so an event for a suspended
+  tracker is kept for later.
+- A client's new event replaces its waiting job. If the client stops before the tracker has seen it, the job is
+  cancelled instead.
+- If neither the queue nor the Redis overflow stream has room, a client's first announce is refused, so that the client
+  retries. Its later announces are answered, but not forwarded.
+- A job for a tracker that cannot take a request now moves to that tracker's own waiting list. If that list is full, the
+  job is discarded so that it does not block the queue. The job stays in the queue only if no other tracker can take a
+  request either.
+
+The dispatcher does no I/O and has no clock: `now` is always monotonic seconds. The worker pool calls `tick` every
+`TICK` seconds, `scale` every second, and `check_requests` frequently while requests are running. Workers call `take`
+and `finish_job`.
 """
 
 from __future__ import annotations
@@ -47,16 +53,16 @@ TICK = 5.0
 MAX_JOB_AGE = 3 * 3600.0
 """Seconds after which a job is discarded: by then its client has left or has announced again."""
 _REGULAR = (Event.NONE, Event.STARTED)
-"""The events of announces that are forwarded only when their torrent is due."""
+"""The event types of ordinary announces, which are forwarded only once the tracker's interval has passed."""
 
 
 class Assignment(NamedTuple):
-    """A job handed to a worker, with the forwarder to send it to."""
+    """A forwarding job handed to a worker, with the settings of the upstream tracker to send it to."""
 
     job: Job
     spec: ForwarderSpec
     is_isolated: bool
-    """Whether the request must run without occupying the worker."""
+    """Whether the request must run without occupying the worker, because its tracker is slower than others."""
 
 
 class Dispatcher:
@@ -68,11 +74,11 @@ class Dispatcher:
         self.eligibility = EligibilityTable()
         self.forwarders = ForwarderRegistry(self.eligibility.invalidate)
         self.overflow: Overflow = NoOverflow()
-        """Holds jobs that do not fit in the queue."""
+        """Storage for forwarding jobs that do not fit in the in-memory queue."""
         self.wake: Callable[[], None] = lambda: None
         """Called after jobs are queued, to wake idle workers."""
         self._unpaused = self.forwarders.all()
-        """A live view, for a quick test on every announce."""
+        """A live view of the upstream trackers that are not paused. Every announce checks whether it is empty."""
         self._scaler = WorkerScaler(settings)
         self._random = random
         self._bucket = _bucket(settings, now)
@@ -84,7 +90,11 @@ class Dispatcher:
         now: float,
         paused: Iterable[ForwarderSpec] = (),
     ) -> None:
-        """Apply new settings. Jobs follow their forwarder by name, and are detached while it is absent."""
+        """Apply new forwarding settings and a new list of forwarders (upstream trackers).
+
+        Waiting jobs stay with the forwarder of the same name. If that forwarder is paused or absent, they are set aside
+        until it returns.
+        """
         removed = self.forwarders.configure(specs, paused)
         withdrawn = []
         if removed:
@@ -102,7 +112,10 @@ class Dispatcher:
             self._reassign(job.restarted() if self.forwarders.get(job.forwarder) else job, now)
 
     def _reassign(self, job: Job, now: float) -> None:
-        """Give a job that is not pending to the forwarder of its name, or detach it."""
+        """Add a forwarding job that was taken out of its queue back to the pending jobs.
+
+        If its upstream tracker is paused or not configured, the job is kept separately until that tracker returns.
+        """
         if self.restore(job, now):
             self.jobs.observer.job_updated(job)
             self.wake()
@@ -110,7 +123,7 @@ class Dispatcher:
             self.jobs.observer.job_removed(job.pending_key)
 
     def enable(self, name: str) -> bool:
-        """Enable a disabled or suspended forwarder. Returns False if it does not exist."""
+        """Enable a disabled or suspended forwarder. Returns False if it is unknown or paused."""
         forwarder = self.forwarders.get(name)
         if forwarder is not None:
             forwarder.enable()
@@ -146,7 +159,10 @@ class Dispatcher:
         return self._enqueue(announce, eligible, initial, now)
 
     def is_due(self, info_hash: bytes, now: float) -> bool:
-        """Return whether `handle_announce` may have work to do for an announce without an event."""
+        """Return whether a routine announce of this torrent may need forwarding by `handle_announce`.
+
+        A routine announce has no event such as `started` or `stopped`.
+        """
         if self.jobs.detached.forwarders:
             return True
         return bool(self._unpaused and self.eligibility.due(info_hash, self._unpaused, now).forwarders)
@@ -160,7 +176,10 @@ class Dispatcher:
                 self.jobs.counters.cancelled += 1
 
     def _hold_for_suspended(self, announce: Announce, now: float) -> None:
-        """Keep an event for the suspended forwarders that know its client, because the client will not repeat it."""
+        """Keep an announce event for the suspended upstream trackers that have seen its client.
+
+        The client will not send the event again.
+        """
         for forwarder in self.forwarders.all():
             if forwarder.blocked_until <= now or forwarder.disabled:
                 continue
@@ -181,16 +200,22 @@ class Dispatcher:
         return self.eligibility.knows(announce.info_hash, announce.peer_id, forwarder)
 
     def _is_relevant(self, announce: Announce, name: str) -> bool:
-        """Return False for a stop event from a client that the forwarder does not know."""
+        """Return whether an announce is worth sending to the upstream tracker `name`.
+
+        A `stopped` event is worth sending only if that tracker has seen the client. Any other announce always is.
+        """
         if announce.event is not Event.STOPPED:
             return True
         forwarder = self.forwarders.get(name)
         return forwarder is not None and self._knows_client(forwarder, announce)
 
     def _eligible(self, announce: Announce, pending: AbstractSet[str], now: float) -> Sequence[ForwarderState]:
-        """Return the forwarders that are due and have no pending job for this client.
+        """Return the upstream trackers that should receive an announce.
 
-        `completed` and `paused` also go to those that know the client, due or not. `stopped` goes only to those.
+        A regular announce goes to each tracker whose announce interval for the torrent has passed. A `stopped` event
+        goes to each tracker that has seen the client. `completed` and `paused` events go to both groups.
+
+        Trackers named in `pending` are left out, because an announce of this client is already on its way to them.
         """
         forwarders = self.forwarders.all()
         if announce.event in _REGULAR:
@@ -231,11 +256,17 @@ class Dispatcher:
 
     @property
     def _free_slots(self) -> int:
-        """Queue slots available to new jobs: 0 while older jobs wait in the overflow."""
+        """Return how many new forwarding jobs may enter the in-memory queue.
+
+        This is 0 while older jobs wait in Redis and Redis accepts more, so that new jobs do not overtake them.
+        """
         return self.jobs.queue.free_slots if self.overflow.is_empty or not self.overflow.is_open else 0
 
     def requeue_overflow(self, job: Job, now: float) -> bool:
-        """Queue a job from the overflow, or discard it if it is obsolete. Returns False if the queue is full."""
+        """Move a forwarding job from the Redis overflow stream to the in-memory queue.
+
+        An obsolete job is discarded instead. Returns False if the queue is full.
+        """
         if not self.jobs.queue.free_slots:
             return False
         if job.pending_key in self.jobs.pending:
@@ -250,7 +281,10 @@ class Dispatcher:
         return True
 
     def restore(self, job: Job, now: float) -> bool:
-        """Take back a stored job, detached if its forwarder is absent. Returns False if it is discarded."""
+        """Add a previously stored job again, or return False if it is discarded.
+
+        A job whose forwarder (upstream tracker) is absent is set aside until that forwarder returns.
+        """
         restored = now - job.created <= MAX_JOB_AGE and self._restore(job, now)
         self.jobs.counters.discarded += not restored
         return restored
@@ -268,7 +302,7 @@ class Dispatcher:
         return True
 
     def _is_wanted(self, job: Job, now: float) -> bool:
-        """Return whether a delayed job should still be sent."""
+        """Return whether a delayed forwarding job should still be sent to its upstream tracker."""
         forwarder, announce = self.forwarders.get(job.forwarder), job.announce
         if forwarder is None or forwarder.disabled or now - job.created > MAX_JOB_AGE:
             return False
@@ -277,7 +311,10 @@ class Dispatcher:
         return is_event or self.eligibility.next_announce(announce.info_hash, forwarder) <= now
 
     def tick(self, now: float) -> None:
-        """Queue the scheduled jobs that are due, deferring those that do not fit, and expire old state."""
+        """Move the jobs whose retry time has come into the queue, and discard expired jobs and state.
+
+        A due job that does not fit into the queue is rescheduled.
+        """
         for job in self.jobs.schedule.pop_due(now):
             if self._may_run(job, now):
                 self.jobs.enqueue_scheduled(job, now)
@@ -290,7 +327,10 @@ class Dispatcher:
         self.eligibility.expire(now)
 
     def take(self, now: float) -> Assignment | None:
-        """Return the next job for a worker, or None if none is ready. Held jobs are older, so they come first."""
+        """Return the next forwarding job for a worker, or None if none is ready.
+
+        Jobs that were waiting outside the queue for a slow or suspended tracker are older, so they come first.
+        """
         held = self.jobs.held
         job = held.take(lambda name: self._admits(name, now)) if held.released else None
         job = job or self._take_queued(now)
@@ -301,7 +341,10 @@ class Dispatcher:
         return Assignment(job, forwarder.spec, self.forwarders.isolation.applies_to(forwarder.timer))
 
     def _take_queued(self, now: float) -> Job | None:
-        """Dequeue jobs until one can start, and hold those whose forwarder is not ready for them."""
+        """Dequeue jobs until one can start, and return it.
+
+        A job whose tracker cannot take a request now is moved to that tracker's waiting list, if the list has room.
+        """
         while (job := self.jobs.take(now)) is not None:
             if not self._may_run(job, now):
                 continue
@@ -318,7 +361,7 @@ class Dispatcher:
         return None
 
     def _admits(self, name: str, now: float) -> bool:
-        """Return whether a forwarder may start a request now."""
+        """Return whether another request may be sent to the upstream tracker `name` now."""
         forwarder = self.forwarders.get(name)
         if forwarder is None or forwarder.blocked_until > now:
             return False
@@ -331,7 +374,11 @@ class Dispatcher:
         return forwarder is None or forwarder.disabled
 
     def _may_run(self, job: Job, now: float) -> bool:
-        """Return False after discarding a job for a disabled forwarder, or deferring a retry for a suspended one."""
+        """Return whether a job may run now.
+
+        If not, discard or reschedule it. A job for a disabled or unknown forwarder is discarded. A retry for a
+        suspended one is rescheduled for the end of the suspension.
+        """
         forwarder = self.forwarders.get(job.forwarder)
         if forwarder is None or forwarder.disabled:
             self.jobs.discard(job)
@@ -342,16 +389,26 @@ class Dispatcher:
         return False
 
     def check_requests(self, now: float) -> list[PendingKey]:
-        """Note which requests are overdue, and return those that must no longer occupy a worker."""
-        overdue = [each for each in self.jobs.in_flight() if now - each.started > SLOW_REQUEST]
-        for each in overdue:
-            each.forwarder.timer.request_overdue(each.started, now, is_new=not each.is_overdue)
-            each.is_overdue = True
+        """Mark the upstream requests that are overdue, and return the keys of those that should free their workers.
+
+        These are the overdue requests to trackers that are slower than others.
+        """
+        overdue = [request for request in self.jobs.in_flight() if now - request.started > SLOW_REQUEST]
+        for request in overdue:
+            request.forwarder.timer.request_overdue(request.started, now, is_new=not request.is_overdue)
+            request.is_overdue = True
         self.jobs.held.release_all()
-        return [each.job.pending_key for each in overdue if self.forwarders.isolation.applies_to(each.forwarder.timer)]
+        return [
+            request.job.pending_key
+            for request in overdue
+            if self.forwarders.isolation.applies_to(request.forwarder.timer)
+        ]
 
     def finish_job(self, job: Job, outcome: Outcome, now: float) -> None:
-        """Record a job's outcome. A job that failed under a spec that has since changed is restarted."""
+        """Record the response or failure that an upstream tracker returned for a forwarded announce.
+
+        A failed job is restarted if its forwarder's settings have changed since the request began.
+        """
         in_flight = self.jobs.pop_in_flight(job)
         timed_out = isinstance(outcome, UpstreamFailure) and outcome.cause is FailureCause.TIMEOUT
         timer = in_flight.forwarder.timer
@@ -405,14 +462,20 @@ class Dispatcher:
             self._hold_refused_event(in_flight.job, settings.attempts)
 
     def _hold_refused_event(self, job: Job, attempts: int) -> None:
-        """Keep an event that got HTTP 429. This uses an attempt, so that it cannot keep the forwarder suspended."""
+        """Keep an announce event that the tracker answered with HTTP 429, to send it again later.
+
+        Each such answer counts as an attempt, so that one event cannot keep the tracker suspended forever.
+        """
         if job.attempt < attempts:
             self._hold(job._replace(scheduled=None, attempt=job.attempt + 1))
         else:
             self.jobs.counters.discarded += 1
 
     def _follow_failure(self, announce: Announce, forwarder: ForwarderState, now: float) -> None:
-        """Queue the event that has waited behind a request that is not retried, or count why it is not sent."""
+        """After a request fails, queue the newer event that its client sent meanwhile.
+
+        If that event is no longer needed, count it as cancelled or discarded.
+        """
         job = Job(announce, forwarder.name, now)
         is_due = self.eligibility.next_announce(announce.info_hash, forwarder) <= now
         if not self._is_relevant(announce, forwarder.name):
@@ -423,7 +486,10 @@ class Dispatcher:
             self.jobs.counters.discarded += 1
 
     def _retry(self, in_flight: InFlightJob, failure: UpstreamFailure, decision: FailureDecision, now: float) -> None:
-        """Schedule the same request again, or the event that its client has sent in the meantime."""
+        """Schedule a retry of a failed upstream request.
+
+        If its client has sent a newer event meanwhile, that event is sent instead.
+        """
         job = in_flight.job._replace(
             announce=in_flight.follow_up or in_flight.job.announce,
             # A retry that the tracker requested does not count as a failed attempt.
@@ -438,7 +504,10 @@ class Dispatcher:
             self.jobs.reschedule(job, now + decision.seconds)
 
     def scale(self, workers: int, now: float) -> int:
-        """Return how many workers to start, or to retire if negative. `workers` excludes those already retiring."""
+        """Return the change to make in the number of workers: positive to start some, negative to stop some.
+
+        `workers` is the current number, without the workers that were already asked to stop.
+        """
         return self._scaler.step(self.jobs.queue, workers, now)
 
 

@@ -1,6 +1,7 @@
-"""Removes our own forwarded announces from the peers that an upstream tracker returns.
+"""Removes the false peers that forwarding creates from an upstream tracker's responses.
 
-A tracker lists a forwarded announce under the announcer's address and the client's port, where no peer listens.
+The upstream tracker takes a forwarded announce for a peer at the announcer's IP address and the client's port. No peer
+listens there, so such entries are useless to clients.
 """
 
 from collections.abc import Callable, Collection
@@ -13,9 +14,10 @@ _WIDTHS = (4 + _PORT, 16 + _PORT)
 
 
 def sole_echo(announce: Announce, response: UpstreamResponse) -> bytes:
-    """Return our address as the tracker sees it, if it lists and counts nobody but this client; otherwise b"".
+    """Return this announcer's packed IP address as an upstream tracker sees it, or b"" if unknown.
 
-    Behind a NAT, this is the only sign of that address.
+    The tracker lists a forwarded announce as a peer with the announcer's address. If that entry is the only peer in the
+    response, the address can be read from it. Behind a NAT, there is no other way to learn the address.
     """
     entry = response.peers + response.peers6
     counts = (1, 0) if announce.left == 0 else (0, 1)
@@ -25,10 +27,15 @@ def sole_echo(announce: Announce, response: UpstreamResponse) -> bytes:
 
 
 def without_echoes(peers: bytes, width: int, addresses: Collection[bytes], is_ours: Callable[[int], bool]) -> bytes:
-    """Return compact peers without those at one of our packed addresses whose port `is_ours`."""
+    """Return a compact peer list without the false peers that this announcer's forwarding has created.
+
+    An upstream tracker lists each forwarded announce as a peer with the announcer's IP address and the client's port.
+    An entry is therefore removed if its address is in `addresses` and `is_ours` returns True for its port. `width` is
+    the size of an entry in bytes.
+    """
     if not any(len(address) + _PORT == width and address in peers for address in addresses):
         return peers
     entries = (peers[at : at + width] for at in range(0, len(peers), width))
     return b"".join(
-        each for each in entries if not (each[:-_PORT] in addresses and is_ours(int.from_bytes(each[-_PORT:])))
+        peer for peer in entries if not (peer[:-_PORT] in addresses and is_ours(int.from_bytes(peer[-_PORT:])))
     )

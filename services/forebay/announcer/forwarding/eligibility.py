@@ -1,4 +1,4 @@
-"""Tracks when each torrent is next due at each forwarder.
+"""Tracks when each torrent may next be announced to each forwarder (upstream tracker).
 
 It also tracks which forwarders know each client, because they receive its `stopped` and `completed` events.
 """
@@ -27,13 +27,13 @@ _NO_VERSION = -1
 
 
 class DueForwarders(NamedTuple):
-    """The forwarders to which a torrent may be announced now."""
+    """The upstream trackers to which a torrent may be announced now, and their names."""
 
     forwarders: Sequence[ForwarderState] = ()
     names: frozenset[str] = frozenset()
 
     def without(self, names: AbstractSet[str]) -> Sequence[ForwarderState]:
-        """Return the forwarders that are not in `names`."""
+        """Return the upstream trackers that are due for an announce, except those listed in `names`."""
         # Fast path: under load, every due forwarder usually has a pending job already.
         if self.names <= names:
             return ()
@@ -44,7 +44,10 @@ _NONE_DUE = DueForwarders()
 
 
 class _TorrentState:
-    """One torrent's due times by forwarder slot, and per client a bitmask of the slots that know it."""
+    """One torrent's next announce time at each upstream tracker, and the trackers that have seen each client.
+
+    A tracker is identified by its slot, which is its index in the list of times and its bit in each client's bitmask.
+    """
 
     __slots__ = ("clients", "due", "recompute_at", "times", "touched", "version")
 
@@ -53,10 +56,13 @@ class _TorrentState:
         self.clients: dict[bytes, tuple[int, float]] = {}
         self.touched = 0.0
         self.due = _NONE_DUE
-        """Cached result, valid until `recompute_at` or until the forwarders change."""
+        """Cached list of the upstream trackers to which this torrent may be announced now.
+
+        It is valid until `recompute_at`, or until the state of a tracker changes.
+        """
         self.recompute_at = 0.0
         self.version = _NO_VERSION
-        """Version of the forwarder states that `due` was computed from."""
+        """The table's change counter when `due` was cached. If the counter differs now, `due` is stale."""
 
     def next_announce(self, slot: int) -> float:
         return self.times[slot] if slot < len(self.times) else 0.0
@@ -109,15 +115,17 @@ class EligibilityTable:
         return len(self._torrents)
 
     def due(self, info_hash: bytes, forwarders: Iterable[ForwarderState], now: float) -> DueForwarders:
-        """Return the unblocked forwarders that are due for a torrent or have never seen it.
+        """Return the usable forwarders (upstream trackers) to which a torrent may be announced now.
+
+        Their announce interval has passed, or they have never seen the torrent.
 
         The result is cached, because it rarely changes between announces.
         """
         torrent = self._torrents.get(info_hash, self._unknown)
         if torrent.version != self._version or torrent.recompute_at <= now:
-            times = [(max(each.blocked_until, torrent.next_announce(each.slot)), each) for each in forwarders]
-            due = [each for at, each in times if at <= now]
-            torrent.due = DueForwarders(due, frozenset([each.name for each in due]))
+            times = [(max(state.blocked_until, torrent.next_announce(state.slot)), state) for state in forwarders]
+            due = [state for at, state in times if at <= now]
+            torrent.due = DueForwarders(due, frozenset([state.name for state in due]))
             torrent.recompute_at = min((at for at, _ in times if at > now), default=math.inf)
             torrent.version = self._version
         return torrent.due
@@ -125,7 +133,7 @@ class EligibilityTable:
     def informed(
         self, info_hash: bytes, peer_id: bytes, forwarders: Iterable[ForwarderState], now: float
     ) -> list[ForwarderState]:
-        """Return the unblocked forwarders that know this client."""
+        """Return the forwarders that have received an announce from this client and are not suspended or disabled."""
         torrent = self._torrents.get(info_hash)
         if torrent is None or peer_id not in torrent.clients:
             return []
@@ -136,12 +144,15 @@ class EligibilityTable:
         ]
 
     def knows(self, info_hash: bytes, peer_id: bytes, forwarder: ForwarderState) -> bool:
-        """Return whether the forwarder has received an announce from this client, and no stop since."""
+        """Return whether an upstream tracker has been told that this client is in the torrent's swarm.
+
+        That is the case from a forwarded announce of the client until its `stopped` event.
+        """
         torrent = self._torrents.get(info_hash)
         return torrent is not None and torrent.knows(peer_id, forwarder.slot)
 
     def next_announce(self, info_hash: bytes, forwarder: ForwarderState) -> float:
-        """Return when the torrent is next due at the forwarder; 0 means immediately."""
+        """Return the time at which a torrent may next be announced to an upstream tracker; 0 means immediately."""
         torrent = self._torrents.get(info_hash)
         return 0.0 if torrent is None else torrent.next_announce(forwarder.slot)
 
@@ -155,27 +166,34 @@ class EligibilityTable:
         torrent.forget_clients(now - RETENTION)
 
     def stopped(self, info_hash: bytes, peer_id: bytes, forwarder: ForwarderState, now: float) -> None:
-        """Record that the forwarder accepted a stop. If it knows no other client, it becomes due immediately."""
+        """Record that an upstream tracker accepted a client's `stopped` event.
+
+        If this was the last of our clients that the tracker knew for the torrent, the torrent's next announce may be
+        forwarded without waiting for the tracker's announce interval.
+        """
         torrent = self._touch(info_hash, now)
         torrent.remove_client(peer_id, forwarder.slot)
         if torrent.has_no_clients(forwarder.slot):
             torrent.set_next(forwarder.slot, 0.0)
 
     def defer(self, info_hash: bytes, forwarder: ForwarderState, until: float, now: float) -> None:
-        """Make the torrent due at the forwarder no earlier than `until`."""
+        """Forward no regular announce of the torrent to this upstream tracker before `until`."""
         torrent = self._touch(info_hash, now)
         torrent.set_next(forwarder.slot, max(until, torrent.next_announce(forwarder.slot)))
 
     def make_due(self, info_hash: bytes, forwarder: ForwarderState, now: float) -> None:
-        """Let the torrent's next announce go to the forwarder."""
+        """Allow the torrent's next announce to be forwarded to an upstream tracker without waiting for its interval."""
         self._touch(info_hash, now).set_next(forwarder.slot, 0.0)
 
     def invalidate(self) -> None:
-        """Discard cached results after a forwarder was added, removed, disabled, suspended or enabled."""
+        """Invalidate each torrent's cached list of the upstream trackers that may be sent an announce.
+
+        Call this after a tracker was added, removed, disabled, suspended or enabled.
+        """
         self._version += 1
 
     def forget_slots(self, slots: Iterable[int]) -> None:
-        """Clear the slots of removed forwarders so that they can be reused."""
+        """Clear the per-torrent state of removed forwarders, so that their indexes (slots) can be reused."""
         removed = list(slots)
         for torrent in self._torrents.values():
             for slot in removed:

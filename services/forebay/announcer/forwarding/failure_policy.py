@@ -1,10 +1,14 @@
-"""Decides whether a failed upstream request is retried, abandoned, or blocks its forwarder.
+"""Decides what to do after a request to an upstream tracker has failed.
 
-- `retry in: never` disables the forwarder. Other failures do so only at a `fail_threshold`, since most pass.
-- HTTP 429 suspends it, because that limit applies to all torrents. The suspension follows Retry-After, within bounds.
-- A short `retry in` is retried after that delay. After a long one the job ends, because the client will announce again.
-- HTTP 400, 403 or 404 without a failure reason ends the job, because the same request would fail again.
-- Any other failure is retried with exponential backoff. After the last attempt, the torrent rests for a minute.
+- If the tracker answers `retry in: never`, it is disabled. Most other failures are temporary, so they disable a tracker
+  only if `fail_threshold` is set and reached.
+- HTTP 429 suspends the tracker, because its rate limit applies to all torrents. The suspension lasts as long as
+  Retry-After asks, within fixed bounds.
+- If the tracker asks for a short delay with `retry in`, the request is retried after that delay. If the delay is long,
+  the request is dropped, because the client will announce again.
+- HTTP 400, 403 or 404 without a `failure reason` is not retried, because the same request would fail again.
+- Any other failure is retried with exponential backoff. After the last attempt, the torrent is not announced to that
+  tracker for a minute.
 """
 
 from __future__ import annotations
@@ -30,7 +34,10 @@ FAILURE_COOLDOWN = 60.0
 
 @dataclass(frozen=True, slots=True)
 class PolicyOverrides:
-    """One forwarder's overrides of the `ForwardingSettings` fields with the same names. None inherits."""
+    """Retry and suspension settings of one upstream tracker.
+
+    Each overrides the `ForwardingSettings` field of the same name, unless it is None.
+    """
 
     suspension: float | None = None
     attempts: int | None = None
@@ -56,13 +63,13 @@ class FailureAction(Enum):
     RETRY = auto()
     """Send the same request again after a delay."""
     COMPLETE = auto()
-    """Finish the job, and do not announce the torrent to the forwarder for a while."""
+    """Do not retry, and do not announce the torrent to this tracker until the delay that it requested has passed."""
     GIVE_UP = auto()
-    """Like `COMPLETE`, but the request counts as failed."""
+    """Count the job as failed, and do not announce the torrent to this tracker for `FAILURE_COOLDOWN` seconds."""
 
 
 class FailureDecision(NamedTuple):
-    """An action and its delay in seconds."""
+    """What to do after a failed upstream request, with the seconds of the delay or suspension."""
 
     action: FailureAction
     seconds: float = 0

@@ -30,13 +30,16 @@ class _Logged:
 
 
 class ForwarderLog:
-    """Compares the forwarders with what was last logged about them."""
+    """Logs the errors of upstream trackers, and changes such as a tracker being suspended.
+
+    It remembers what it last logged about each tracker, in order to log only what is new.
+    """
 
     def __init__(self) -> None:
         self._logged: dict[ForwarderState, _Logged] = {}
 
     def report(self, forwarders: Iterable[ForwarderState], now: float) -> None:
-        """Log what has changed since the last call."""
+        """Log the upstream trackers' new warnings and errors, and changes such as a tracker being suspended."""
         self._logged = {forwarder: self._logged.get(forwarder) or _Logged() for forwarder in forwarders}
         for forwarder, logged in self._logged.items():
             if forwarder.warning not in ("", logged.warning) and now - logged.warned_at >= ERROR_INTERVAL:

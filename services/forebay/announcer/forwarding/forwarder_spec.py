@@ -23,4 +23,4 @@ class ForwarderSpec:
     timeout: float = 30
     """Seconds allowed for a whole request, including the response."""
     own: PolicyOverrides = NO_OVERRIDES
-    """Overrides of the announcer's failure policy."""
+    """This tracker's own retry and suspension settings, which override those of the announcer."""

@@ -21,7 +21,10 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.settings import ForwardingSettings
 
 NO_SLOT = -1
-"""Slot of a forwarder that has only ever been paused."""
+"""Slot number of an upstream tracker that has been paused ever since it was added.
+
+A slot is a tracker's index in the per-torrent tables of announce times. Such a tracker has no index yet.
+"""
 _WEIGHT = 0.02
 """Weight of a new response time in the moving average."""
 
@@ -33,7 +36,10 @@ class ForwarderRegistry:
     """
 
     def __init__(self, changed: Callable[[], None]) -> None:
-        """`changed` is called when a forwarder is added, removed, disabled, suspended or enabled."""
+        """Create an empty registry.
+
+        `changed` is called when a forwarder is added, removed, disabled, suspended or enabled.
+        """
         self._on_change = changed
         self._states: dict[str, ForwarderState] = {}
         self._paused: dict[str, ForwarderState] = {}
@@ -51,7 +57,7 @@ class ForwarderRegistry:
         return self._states.values()
 
     def with_paused(self) -> Iterator[ForwarderState]:
-        """Yield all states, including those of paused forwarders."""
+        """Yield the state of every upstream tracker, including the paused ones."""
         yield from self._states.values()
         yield from self._paused.values()
 
@@ -73,7 +79,7 @@ class ForwarderRegistry:
         return removed
 
     def _state(self, spec: ForwarderSpec, before: Mapping[str, ForwarderState]) -> ForwarderState:
-        """Return the existing state if the spec is unchanged, or else a new one."""
+        """Return an upstream tracker's state from `before` if its settings are unchanged, or else a new state."""
         state = before.get(spec.name)
         if state is not None and state.spec == spec:
             return state
@@ -93,9 +99,12 @@ class ForwarderCondition(StrEnum):
 
     ENABLED = "ENABLED"
     SUSPENDED = "SUSPENDED"
-    """Blocked until a deadline, or until a probe succeeds."""
+    """The upstream tracker is temporarily not used, because requests to it have failed.
+
+    The suspension ends at a set time, or when a trial request to the tracker succeeds.
+    """
     DISABLED = "DISABLED"
-    """Blocked until it is enabled or its spec changes."""
+    """The upstream tracker receives no announces until it is enabled again or its settings change."""
 
 
 class ResponseTimes:
@@ -124,11 +133,14 @@ class LastError(NamedTuple):
     cause: FailureCause
     reason: str
     at: float
-    """Monotonic time."""
+    """Monotonic time of the failure."""
 
 
 class ForwarderState:
-    """The state of one forwarder under one spec. `slot` is its index in the eligibility table."""
+    """The runtime state of one forwarder (upstream tracker), which is replaced when its settings change.
+
+    `slot` is the forwarder's index in the per-torrent tables of announce times.
+    """
 
     def __init__(
         self,
@@ -137,7 +149,10 @@ class ForwarderState:
         changed: Callable[[], None],
         pace_changed: Callable[[], None] = lambda: None,
     ) -> None:
-        """`changed` is called when the forwarder is disabled, suspended or enabled."""
+        """Create the state of an upstream tracker.
+
+        `changed` is called when the tracker is disabled, suspended or enabled.
+        """
         self.spec = spec
         self.name = spec.name
         self.slot = slot
@@ -155,7 +170,7 @@ class ForwarderState:
         self.warning = ""
         """The `warning message` of the last response."""
         self.seen_as = b""
-        """Our packed address as the tracker sees it, if a response has revealed it."""
+        """This announcer's packed IP address as the upstream tracker sees it. Empty until a response reveals it."""
         self.breaker = CircuitBreaker()
         self.timer = RequestTimer(pace_changed)
         self.times = ResponseTimes()
@@ -163,11 +178,11 @@ class ForwarderState:
 
     @property
     def disabled(self) -> bool:
-        """Whether the forwarder is blocked until it is enabled or its spec changes."""
+        """Whether this upstream tracker receives no announces until it is enabled again or its settings change."""
         return self.blocked_until == math.inf
 
     def condition(self, now: float) -> ForwarderCondition:
-        """Return the condition at `now`."""
+        """Return whether the upstream tracker is enabled, suspended or disabled at the time `now`."""
         if self.disabled:
             return ForwarderCondition.DISABLED
         is_suspended = self.blocked_until > now or self.breaker.is_open
@@ -189,7 +204,7 @@ class ForwarderState:
         settings: ForwardingSettings,
         now: float,
     ) -> None:
-        """Record a failed attempt, and suspend or disable the forwarder if that is due."""
+        """Record a failed request to this upstream tracker, and suspend or disable the tracker if that is due."""
         self.errors += 1
         self.last_error = LastError(failure.cause, failure.reason, now)
         since_success = math.inf if self.times.last_answer is None else now - self.times.last_answer
@@ -210,7 +225,11 @@ class ForwarderState:
                 self.disable(FailureCause.TOO_MANY_FAILURES, reason)
 
     def lift_disablement(self, settings: ForwardingSettings) -> None:
-        """Enable a disabled forwarder unless its tracker or a `fail_threshold` requires otherwise."""
+        """Enable a disabled forwarder if the reason for disabling it no longer applies.
+
+        It stays disabled if its tracker answered `retry in: never`, or if it failed too often and a `fail_threshold` is
+        still set.
+        """
         has_limit = self.cause is FailureCause.TOO_MANY_FAILURES and self.spec.own.apply_to(settings).fail_threshold
         if self.disabled and self.cause is not FailureCause.RETRY_NEVER and not has_limit:
             self.enable()

@@ -1,4 +1,4 @@
-"""Jobs that were taken from the queue but must wait for their forwarder, because it is isolated or suspended."""
+"""Forwarding jobs that wait outside the queue because their upstream tracker is slow or suspended."""
 
 from __future__ import annotations
 
@@ -13,19 +13,22 @@ if TYPE_CHECKING:
 
 
 class HeldJobs:
-    """One FIFO list per forwarder. Only the lists that were released are examined for a runnable job."""
+    """Jobs that wait for a slow or suspended upstream tracker, in one FIFO list per tracker.
+
+    `take` looks only at the lists that `release` has marked as possibly ready.
+    """
 
     def __init__(self) -> None:
         self._lists: dict[str, OrderedDict[PendingKey, Job]] = {}
         self.released: OrderedDict[str, None] = OrderedDict()
-        """Forwarders that have held jobs and may be able to start one."""
+        """Names of the forwarders that have waiting jobs here and may now be able to start one."""
 
     def __iter__(self) -> Iterator[Job]:
         for jobs in self._lists.values():
             yield from jobs.values()
 
     def count(self, forwarder: str) -> int:
-        """Return the number of jobs held for a forwarder."""
+        """Return the number of jobs that wait outside the main queue for one upstream tracker."""
         return len(self._lists.get(forwarder, ()))
 
     def add(self, job: Job) -> None:
@@ -33,16 +36,20 @@ class HeldJobs:
         self._lists.setdefault(job.forwarder, OrderedDict())[job.pending_key] = job
 
     def release(self, forwarder: str) -> None:
-        """Have `take` examine a forwarder's jobs again."""
+        """Note that an upstream tracker may accept requests again, so that `take` tries the jobs waiting for it."""
         if forwarder in self._lists:
             self.released[forwarder] = None
 
     def release_all(self) -> None:
-        """Have `take` examine the jobs of all forwarders again."""
+        """Mark all upstream trackers as possibly ready, so that `take` tries their waiting jobs again."""
         self.released.update(dict.fromkeys(self._lists))
 
     def take(self, admits: Callable[[str], bool]) -> Job | None:
-        """Remove and return the oldest job of a released forwarder that `admits` a request. Forwarders take turns."""
+        """Remove and return the oldest waiting job of an upstream tracker that is ready, or return None.
+
+        The trackers that `release` has marked as possibly ready are tried in turn. `admits` returns whether a tracker
+        can take another request now.
+        """
         while self.released:
             forwarder, _ = self.released.popitem(last=False)
             if forwarder in self._lists and admits(forwarder):
@@ -58,7 +65,7 @@ class HeldJobs:
         return jobs.get(key) if jobs else None
 
     def replace(self, job: Job) -> None:
-        """Replace the job that has the same key, keeping its position."""
+        """Replace the waiting job for the same torrent, tracker and client, keeping its place in the list."""
         self._lists[job.forwarder][job.pending_key] = job
 
     def remove(self, key: PendingKey) -> None:
@@ -76,7 +83,7 @@ class HeldJobs:
         return removed
 
     def remove_oldest(self, matches: Callable[[Job], bool]) -> list[Job]:
-        """Remove and return the jobs at the head of each list, up to the first that does not match."""
+        """Remove and return the oldest waiting jobs of each upstream tracker, as long as they satisfy `matches`."""
         removed = [job for jobs in self._lists.values() for job in takewhile(matches, jobs.values())]
         for job in removed:
             self.remove(job.pending_key)

@@ -3,21 +3,27 @@
 import math
 
 MIN_INTERVAL = 300.0
-"""Minimum seconds between announces of a torrent to one tracker."""
+"""Lower bound, in seconds, for the announce interval that an upstream tracker requests."""
 MAX_INTERVAL = 3 * 3600.0
-"""Maximum seconds between announces of a torrent to one tracker."""
+"""Upper bound, in seconds, for the announce interval that an upstream tracker requests."""
 DEFAULT_INTERVAL = 1800.0
 """Seconds to use if the tracker gives no numeric interval."""
 JITTER = 0.05
-"""Fraction of the interval by which an announce may be early and still be forwarded."""
+"""How early an announce may arrive and still be forwarded, as a fraction of the tracker's interval."""
 MAX_JITTER = 60.0
-"""Upper bound of that tolerance, in seconds."""
+"""Maximum seconds by which an announce may precede the end of a tracker's interval and still be forwarded."""
 NEVER = math.inf
-"""The wait for `retry in` = `never`."""
+"""The infinite retry delay that stands for an upstream tracker's answer `retry in: never`."""
 MAX_SCHEDULED_WAIT = 600.0
-"""For waits of this many seconds or more, no retry is scheduled; a later announce takes its place."""
+"""Threshold in seconds for the retry delay that an upstream tracker requests.
+
+If the delay is at least this long, the failed request is not retried. A later announce is forwarded instead.
+"""
 MAX_WAIT = 7 * 86_400.0
-"""Cap on finite waits, in seconds, so that a tracker's mistake eventually expires."""
+"""Longest retry delay in seconds that is accepted from an upstream tracker, apart from `never`.
+
+The limit keeps a mistakenly large value from blocking a torrent indefinitely.
+"""
 _MAX_DIGITS = 20
 
 
@@ -31,7 +37,7 @@ def announce_interval(interval: object, min_interval: object = None) -> float:
 
 
 def due_after(interval: float) -> float:
-    """Return the seconds after a response at which the torrent is due again.
+    """Return the seconds after a tracker's response at which the torrent may be announced to it again.
 
     This is slightly less than the interval. Otherwise a client that uses the same interval and announces a second early
     would have to wait for a whole extra interval.

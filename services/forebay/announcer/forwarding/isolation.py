@@ -1,8 +1,10 @@
-"""Keeps slow and silent forwarders from occupying the workers that more responsive ones need.
+"""Keeps slow or unresponsive upstream trackers from tying up the workers that faster ones need.
 
-Forwarders are ranked by `Pace`. Those of the best rank present share the workers. All others are isolated: their
-requests run without a worker, a few at a time, and their other jobs are held outside the queue. If all forwarders are
-equally slow, none is isolated, so the queue fills and its load limits apply.
+Each tracker is rated for responsiveness (`Pace`). Only the trackers with the best current rating use the worker pool.
+All other trackers are isolated. An isolated tracker gets a limited number of requests at a time, which run in extra
+tasks, and its remaining jobs wait outside the main queue.
+
+If all trackers are equally slow, none is isolated. The main queue then fills, and its load limits take effect.
 """
 
 from __future__ import annotations
@@ -16,26 +18,39 @@ if TYPE_CHECKING:
 SLOW_REQUEST = 0.5
 """Seconds after which a request is overdue."""
 SILENCE_FACTOR = 3
-"""A forwarder is silent once an overdue request has taken this many times as long as its last one."""
+"""Factor that sets how long a request may stay unanswered before its tracker counts as unresponsive.
+
+The request must be older than `SLOW_REQUEST`, and older than this factor times the tracker's last response time. In
+addition, the tracker must have answered no other request since this one began.
+"""
 TRIAL_REQUESTS = 2
-"""Concurrent requests to an isolated forwarder that is untried or silent. Two, so that one lost packet is harmless."""
+"""Maximum concurrent requests to an untried or unresponsive tracker while a faster tracker exists.
+
+With a limit of one, a single lost packet would hold up all requests to the tracker, so the limit is two.
+"""
 
 
 class Pace(IntEnum):
-    """A forwarder's responsiveness, best first."""
+    """A rating of how quickly an upstream tracker responds. The members are ordered from best to worst."""
 
     FAST = auto()
     SLOW = auto()
-    """Its last request was slow, or one is overdue while others are answered."""
+    """The upstream tracker responds, but slowly.
+
+    Either its last request took longer than `SLOW_REQUEST`, or a running request has already taken that long.
+    """
     UNTRIED = auto()
     SILENT = auto()
 
 
 class RequestTimer:
-    """Derives one forwarder's pace from the duration of its requests. Times are monotonic seconds."""
+    """Rates one upstream tracker's responsiveness from the duration of its requests. Times are monotonic seconds."""
 
     def __init__(self, changed: Callable[[], None]) -> None:
-        """`changed` is called when the pace changes."""
+        """Create the timer of one upstream tracker.
+
+        `changed` is called when the tracker's responsiveness rating changes.
+        """
         self.pace = Pace.UNTRIED
         self.in_flight = 0
         self.last_duration = 0.0
@@ -45,7 +60,10 @@ class RequestTimer:
         self._changed = changed
 
     def request_overdue(self, started: float, now: float, *, is_new: bool) -> None:
-        """Record that a request is still unanswered after `SLOW_REQUEST`. `is_new` is true the first time."""
+        """Lower the tracker's responsiveness rating for a request that is unanswered after `SLOW_REQUEST`.
+
+        `is_new` is true in the first call for that request.
+        """
         self._overdue += is_new
         if self._last_end <= started and now - started > SILENCE_FACTOR * self.last_duration:
             self._set(Pace.SILENT)
@@ -53,7 +71,7 @@ class RequestTimer:
             self._set(Pace.SLOW)
 
     def request_ended(self, started: float, now: float, *, was_overdue: bool, timed_out: bool) -> None:
-        """Record the end of a request."""
+        """Record that a request has finished or timed out, and update the tracker's responsiveness rating."""
         self.in_flight -= 1
         self._overdue -= was_overdue
         if not timed_out:
@@ -70,23 +88,33 @@ class RequestTimer:
 
 
 class Isolation:
-    """Decides which forwarders are isolated."""
+    """Compares the responsiveness of the upstream trackers, and limits the requests to the slower ones.
+
+    Requests to a slower tracker must run outside the worker pool, so that the workers stay free for faster trackers.
+    """
 
     def __init__(self, timers: Callable[[], Iterable[RequestTimer]]) -> None:
-        """`timers` returns those of all forwarders that can receive requests."""
+        """Create the ranking. `timers` returns the request timers of all forwarders that can receive requests."""
         self._timers = timers
         self._best: Pace | None = None
 
     def invalidate(self) -> None:
-        """Rank the forwarders again, because they or their paces have changed."""
+        """Discard the cached responsiveness rating of the fastest upstream tracker.
+
+        Call this when the set of trackers or the rating of one has changed.
+        """
         self._best = None
 
     def applies_to(self, timer: RequestTimer) -> bool:
-        """Return whether a more responsive forwarder exists."""
+        """Return whether the upstream tracker that `timer` measures is less responsive than some other tracker."""
         if self._best is None:
-            self._best = min((each.pace for each in self._timers()), default=Pace.SILENT)
+            self._best = min((other.pace for other in self._timers()), default=Pace.SILENT)
         return timer.pace > self._best
 
     def admits(self, timer: RequestTimer, workers: int) -> bool:
-        """Return whether a forwarder may start another request. A slow one may run as many as there are `workers`."""
+        """Return whether the upstream tracker that `timer` measures may be sent another concurrent request.
+
+        The most responsive trackers have no limit. A slower one is limited to `workers` requests, and an untried or
+        unresponsive one to `TRIAL_REQUESTS`.
+        """
         return not self.applies_to(timer) or timer.in_flight < (workers if timer.pace is Pace.SLOW else TRIAL_REQUESTS)

@@ -10,7 +10,10 @@ if TYPE_CHECKING:
 PendingKey = tuple[bytes, str, bytes]
 """Info hash, forwarder name and peer id. There is at most one pending job per key."""
 ScheduleKey = tuple[bytes, str]
-"""Info hash and forwarder name. One scheduled retry per key is enough, whichever client announced."""
+"""Key of a job in the retry schedule: the info hash and the upstream tracker's name.
+
+It omits the client, because one retry per torrent and tracker is enough.
+"""
 
 
 class Job(NamedTuple):
@@ -27,7 +30,10 @@ class Job(NamedTuple):
     """Attempt number, not counting retries that the tracker requested with `retry in`."""
 
     def restarted(self) -> Job:
-        """Return the job without its back-off, which does not apply to a changed forwarder."""
+        """Return a copy of the job with its attempt count and retry delay reset.
+
+        They no longer apply once the upstream tracker's settings have changed.
+        """
         return Job(self.announce, self.forwarder, self.created)
 
     @property

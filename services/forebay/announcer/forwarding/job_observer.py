@@ -25,16 +25,16 @@ class JobObserver(Protocol):
 
 
 class Overflow(Protocol):
-    """A FIFO store for jobs that do not fit in the queue."""
+    """A FIFO store for forwarding jobs that do not fit in the in-memory queue."""
 
     @property
     def is_open(self) -> bool:
-        """Whether it currently accepts jobs."""
+        """Whether the overflow store currently accepts jobs."""
         ...
 
     @property
     def is_empty(self) -> bool:
-        """Whether it holds no jobs."""
+        """Whether the overflow store contains no jobs."""
         ...
 
     def put(self, job: Job) -> None:
@@ -42,7 +42,7 @@ class Overflow(Protocol):
         ...
 
     def stopped(self, info_hash: bytes, peer_id: bytes, now: float) -> None:
-        """Record that a client has stopped, so that its stored jobs are not sent."""
+        """Record that a client has left a torrent, so that its earlier announces stored here are not forwarded."""
         ...
 
 
@@ -60,13 +60,13 @@ class NullObserver:
 
 
 class NoOverflow:
-    """An overflow that is always closed and empty."""
+    """A null overflow store, which accepts no jobs and is always empty."""
 
     is_open = False
     is_empty = True
 
     def put(self, job: Job) -> None:
-        """Do nothing. A closed overflow is never given jobs."""
+        """Do nothing. This is never called, because `is_open` always reports that no jobs are accepted."""
 
     def stopped(self, info_hash: bytes, peer_id: bytes, now: float) -> None:
         """Do nothing."""

@@ -56,7 +56,7 @@ class JobQueue:
         return self._jobs.popitem(last=False)[1] if self._jobs else None
 
     def put_back(self, job: Job) -> None:
-        """Undo `take`."""
+        """Put a job back at the head of the queue, undoing the `take` that removed it."""
         self._jobs[job.pending_key] = job
         self._jobs.move_to_end(job.pending_key, last=False)
 

@@ -1,6 +1,8 @@
-"""Tracks every forwarding job as it moves between the queue, the retry schedule and the workers.
+"""Tracks each forwarding job as it moves between the queue, the retry schedule and the workers.
 
-A job is pending while it is queued, held, scheduled or in flight, and detached while its forwarder is paused or absent.
+A job is one client's announce, addressed to one upstream tracker. It is called pending while it is queued, waits for a
+slow or suspended tracker, is scheduled for a retry, or is being sent. It is called detached while it is kept for a
+tracker that is paused or not configured.
 """
 
 from __future__ import annotations
@@ -35,19 +37,26 @@ class QueueCounters:
     dropped_full: int = 0
     """Jobs dropped because the queue or the retry schedule was full."""
     refused_full: int = 0
-    """First announces refused because the queue was full."""
+    """Number of times that a client's first announce was refused because the job queue was full."""
     rate_limited: int = 0
     """First announces refused by the rate limit."""
     throttled: int = 0
-    """Forwarders skipped because of throttling."""
+    """Number of times that throttling kept an announce from being sent to an eligible upstream tracker."""
     parked: int = 0
-    """Times a scheduled job was deferred because the queue was full."""
+    """Number of times that a job's retry time came while the queue was full, so that it was rescheduled."""
     duplicates: int = 0
-    """Retries dropped because one was already scheduled for the same torrent and forwarder."""
+    """Number of retries dropped as duplicates.
+
+    The retry schedule holds only one job per torrent and upstream tracker.
+    """
     cancelled: int = 0
     """Jobs cancelled because their client stopped before they ran."""
     discarded: int = 0
-    """Waiting jobs that were expired, no longer due, for a blocked forwarder, or over capacity."""
+    """Number of forwarding jobs that were discarded while they waited.
+
+    This happens if a job is too old or no longer needed, if its upstream tracker is blocked, or if there is no room for
+    it.
+    """
 
 
 class InFlightJob:
@@ -61,21 +70,32 @@ class InFlightJob:
         self.started = now
         self.is_overdue = False
         self.follow_up: Announce | None = None
-        """An event that the client has sent in the meantime, to be forwarded next."""
+        """A newer event that the client sent while this job's request was running. It is forwarded next."""
 
     @property
     def current(self) -> Job:
-        """The job to resend if this request has no effect."""
+        """The job to retry if the running request has no effect.
+
+        If the client has sent a newer event since the request began, the job carries that event instead of the original
+        announce.
+        """
         return self.job if self.follow_up is None else self.job._replace(announce=self.follow_up)
 
     def set_follow_up(self, announce: Announce) -> None:
-        """Record a newer event. `started` matters only if the request in flight is `stopped`."""
+        """Record an event that the client sent while this job's request was running, to be forwarded next.
+
+        A `started` event needs forwarding only if the running request is a `stopped` event. In any other case, a
+        `started` event just cancels the event that was recorded earlier.
+        """
         relevant = announce.event is not Event.STARTED or self.job.announce.event is Event.STOPPED
         self.follow_up = announce if relevant else None
 
 
 class JobTable:
-    """Moves jobs between queue, schedule and workers, and keeps the pending index consistent with them."""
+    """Holds the announcer's forwarding jobs, and moves them between the queue, the retry schedule and the workers.
+
+    It keeps the index of pending jobs consistent with them.
+    """
 
     def __init__(self, settings: ForwardingSettings) -> None:
         self.queue = JobQueue(settings.queue_size)
@@ -83,14 +103,17 @@ class JobTable:
         self.held = HeldJobs()
         self.pending = PendingIndex()
         self.detached = DetachedJobs()
-        """Not pending, but reported to the observer like other jobs."""
+        """Jobs that are kept until their paused or removed upstream tracker returns.
+
+        They do not count as pending, but `observer` still persists them like other jobs.
+        """
         self.counters = QueueCounters()
         self.observer: JobObserver = NullObserver()
         """Notified of every change to a job."""
         self._in_flight: dict[PendingKey, InFlightJob] = {}
 
     def __iter__(self) -> Iterator[Job]:
-        """Iterate over the in-flight, held, queued and scheduled jobs."""
+        """Iterate over the pending jobs: running, waiting for a slow or suspended tracker, queued, and scheduled."""
         for in_flight in self._in_flight.values():
             yield in_flight.current
         yield from self.held
@@ -102,7 +125,7 @@ class JobTable:
         return self._in_flight.values()
 
     def resize(self, settings: ForwardingSettings) -> None:
-        """Apply new capacities."""
+        """Set the capacities of the job queue and the retry schedule from `settings`."""
         self.queue.capacity = settings.queue_size
         self.schedule.capacity = settings.schedule_size
 
@@ -115,15 +138,15 @@ class JobTable:
         return True
 
     def hold(self, job: Job) -> None:
-        """Add a new job that must wait for its forwarder. It takes no space in the queue."""
+        """Add a new job to the waiting list of its slow or suspended tracker. It takes no space in the queue."""
         self.held.add(job)
         self.pending.mark(job.pending_key)
         self.observer.job_updated(job)
 
     def restore(self, job: Job, now: float) -> bool:
-        """Add a persisted job, deferring it if the queue is full.
+        """Add a job that was loaded from storage to the queue, or to the retry schedule if it must wait.
 
-        Returns False if its key is taken or it does not fit in the schedule either.
+        Returns False if a job with the same key is already pending, or if the retry schedule cannot take it.
         """
         if job.pending_key in self.pending:
             return False
@@ -135,7 +158,10 @@ class JobTable:
         return True
 
     def take(self, now: float) -> Job | None:
-        """Dequeue the next runnable job. Jobs that are not due yet go back to the schedule."""
+        """Remove and return the next forwarding job that may run now, or None.
+
+        Queued jobs whose time has not come are moved to the retry schedule.
+        """
         while (job := self.queue.take()) is not None:
             if job.scheduled is None or job.scheduled <= now:
                 return job
@@ -147,20 +173,26 @@ class JobTable:
         self._in_flight[job.pending_key] = InFlightJob(job, forwarder, now)
 
     def pop_in_flight(self, job: Job) -> InFlightJob:
-        """Record that the worker has finished. The job stays pending until it is dropped or rescheduled."""
+        """Record that a worker has finished running a forwarding job.
+
+        The job still counts as pending, so the caller must drop or reschedule it.
+        """
         return self._in_flight.pop(job.pending_key)
 
     def drop(self, job: Job) -> None:
-        """Forget a job that is neither queued nor scheduled."""
+        """Remove a job from the index of pending jobs. It must already have left the queue and the retry schedule."""
         self._forget(job.pending_key)
 
     def discard(self, job: Job) -> None:
-        """Like `drop`, but count the job as discarded."""
+        """Remove a job from the index of pending jobs, and count it as discarded.
+
+        It must already have left the queue and the retry schedule.
+        """
         self.counters.discarded += 1
         self.drop(job)
 
     def reschedule(self, job: Job, at: float) -> None:
-        """Schedule a job that is neither queued nor scheduled.
+        """Put a job into the retry schedule to run at time `at`. It must not be queued or scheduled already.
 
         It is dropped if the schedule is full or already has a job for the same torrent and forwarder.
         """
@@ -177,13 +209,16 @@ class JobTable:
                 self.drop(job)
 
     def enqueue_scheduled(self, job: Job, now: float) -> None:
-        """Queue a scheduled job that is due, or defer it if the queue is full."""
+        """Move a job whose retry time has come into the queue. If the queue is full, reschedule it for later."""
         if not self.queue.put(job):
             self.counters.parked += 1
             self.reschedule(job, now + DEFER_SECONDS)
 
     def supersede(self, key: PendingKey, announce: Announce) -> None:
-        """Replace a waiting job's announce, or send the announce after the job that is in flight."""
+        """Replace the announce of a waiting job with a newer one from the same client.
+
+        If the job's request is already running, the newer announce is recorded to be sent afterward.
+        """
         if in_flight := self._in_flight.get(key):
             in_flight.set_follow_up(announce)
             self.observer.job_updated(in_flight.current)
@@ -210,7 +245,10 @@ class JobTable:
         return jobs
 
     def detach(self, job: Job) -> bool:
-        """Retain a job until its forwarder returns; False if as many are retained as queue and schedule hold."""
+        """Keep a job separately until its paused or removed upstream tracker returns.
+
+        Returns False if there is no room. The limit is the combined capacity of the queue and the retry schedule.
+        """
         if len(self.detached) >= self.queue.capacity + self.schedule.capacity:
             return False
         self.detached.add(job)
@@ -226,7 +264,10 @@ class JobTable:
 
 
 class PendingIndex:
-    """The keys of all pending jobs, grouped by torrent and client so that an announce needs one lookup."""
+    """An index of the forwarding jobs that are not finished yet.
+
+    It groups their keys by torrent and client, so that an announce needs only one lookup.
+    """
 
     def __init__(self) -> None:
         self._forwarders: dict[tuple[bytes, bytes], set[str]] = {}
@@ -241,12 +282,12 @@ class PendingIndex:
         return self._forwarders.get((info_hash, peer_id), _NONE)
 
     def mark(self, key: PendingKey) -> None:
-        """Add a key that is not in the index."""
+        """Record that a job with this key is pending. The key must not be in the index yet."""
         self._forwarders.setdefault((key[0], key[2]), set()).add(key[1])
         self.count += 1
 
     def unmark(self, key: PendingKey) -> None:
-        """Remove a key."""
+        """Record that the job with this key is no longer pending."""
         client = key[0], key[2]
         forwarders = self._forwarders[client]
         forwarders.remove(key[1])
@@ -256,12 +297,15 @@ class PendingIndex:
 
 
 class DetachedJobs:
-    """Jobs of paused or absent forwarders, one per key. They take no space in the queue or the schedule."""
+    """Forwarding jobs that are kept until their paused or removed upstream tracker returns.
+
+    There is one per key, and they take no space in the queue or the retry schedule.
+    """
 
     def __init__(self) -> None:
         self._jobs: dict[PendingKey, Job] = {}
         self.forwarders: set[str] = set()
-        """Names of the forwarders that have jobs here."""
+        """Names of the paused or removed upstream trackers for which jobs are being kept."""
 
     def __len__(self) -> int:
         return len(self._jobs)
@@ -273,7 +317,7 @@ class DetachedJobs:
         return key in self._jobs
 
     def add(self, job: Job) -> None:
-        """Retain a job, in place of any with the same key."""
+        """Keep a job until its upstream tracker returns, replacing any job with the same key."""
         self._jobs[job.pending_key] = job
         self.forwarders.add(job.forwarder)
 
@@ -285,7 +329,10 @@ class DetachedJobs:
         return removed
 
     def supersede(self, announce: Announce) -> Iterator[Job]:
-        """Put a client's event in place of its retained requests. Yields the changed jobs."""
+        """Replace the announce in each of a client's kept jobs with its newer one, and yield the updated jobs.
+
+        These are the jobs kept for paused or removed upstream trackers. An announce without an event changes nothing.
+        """
         if announce.event is Event.NONE:
             return
         for name in self.forwarders:

@@ -18,15 +18,21 @@ SCALE_INTERVAL = 1.0
 
 
 class ForwarderQuota(NamedTuple):
-    """The number of eligible forwarders that receive an announce."""
+    """How many upstream trackers an announce is forwarded to, and how many miss it because of throttling."""
 
     forwarders: int
     throttled: int
-    """Forwarders skipped because of throttling, not counting those above `max_forwarders`."""
+    """Number of upstream trackers that do not get the announce because of throttling.
+
+    Those that `max_forwarders` excludes are not counted.
+    """
 
 
 def quota(eligible: int, queue: JobQueue, settings: ForwardingSettings) -> ForwarderQuota:
-    """Apply `max_forwarders` and throttling to an announce with `eligible` forwarders."""
+    """Return how many of the `eligible` upstream trackers receive an announce, and how many are throttled.
+
+    `max_forwarders` always applies, and `throttle_top` applies while throttling is active.
+    """
     allowed = min(eligible, settings.max_forwarders)
     if not throttles(queue, settings):
         return ForwarderQuota(allowed, 0)
@@ -35,7 +41,10 @@ def quota(eligible: int, queue: JobQueue, settings: ForwardingSettings) -> Forwa
 
 
 def throttles(queue: JobQueue, settings: ForwardingSettings) -> bool:
-    """Return whether throttling is active."""
+    """Return whether the job queue is full enough for throttling.
+
+    While throttling, each announce is forwarded to at most `settings.throttle_top` upstream trackers.
+    """
     return settings.throttle_top > 0 and queue.reaches(settings.throttle_threshold)
 
 
@@ -59,14 +68,17 @@ class TokenBucket:
 
 
 class WorkerScaler:
-    """Keeps the workers within their limits, and there adds or retires one at a time as the queue fills or drains."""
+    """Scales the number of workers between its minimum and maximum, one at a time, as the queue fills or drains."""
 
     def __init__(self, settings: ForwardingSettings) -> None:
         self.settings = settings
         self._changed = float("-inf")
 
     def step(self, queue: JobQueue, workers: int, now: float) -> int:
-        """Return how many workers to start, or to retire if negative. `workers` excludes those already retiring."""
+        """Return the change to make in the number of workers: positive to start some, negative to stop some.
+
+        `workers` is the current number, without the workers that were already asked to stop.
+        """
         if now - self._changed < SCALE_INTERVAL:
             return 0
         change = self._wanted(queue, workers)
@@ -95,11 +107,14 @@ class RefusalReason(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Refusal:
-    """A request that the client retry later: `retry in` over HTTP, or an error packet over UDP."""
+    """The refusal of an announce, which asks the client to try again later.
+
+    It is sent as `retry in` over HTTP, and as an error packet over UDP.
+    """
 
     reason: RefusalReason
     retry_after: float
-    """Seconds."""
+    """Seconds after which the client should retry."""
 
     @property
     def retry_in(self) -> int:

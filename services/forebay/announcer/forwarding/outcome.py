@@ -52,7 +52,7 @@ class UpstreamResponse:
     warning: str = ""
     """The tracker's `warning message`, if any."""
     own_addresses: tuple[bytes, ...] = field(default=(), compare=False)
-    """The packed addresses under which the tracker may have seen the request."""
+    """This announcer's packed IP addresses, as the upstream tracker may have seen them in the request."""
 
 
 @dataclass(frozen=True, slots=True)

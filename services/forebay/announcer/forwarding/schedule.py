@@ -35,7 +35,10 @@ class RetrySchedule:
         return len(self._jobs) >= self.capacity
 
     def add(self, job: Job) -> bool:
-        """Add a job. Returns False if its torrent and forwarder already have one."""
+        """Schedule a forwarding job.
+
+        Returns False if a job for the same torrent and upstream tracker is already scheduled.
+        """
         key = job.schedule_key
         if key in self._jobs:
             return False

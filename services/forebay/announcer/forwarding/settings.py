@@ -14,27 +14,33 @@ class ForwardingSettings:
     max_workers: int | None = None
     """Maximum number of workers; None means twice `workers`."""
     scale_threshold: int = 60
-    """Fill at which workers are added. They are retired below `SCALE_DOWN`."""
+    """Queue fill in percent at which workers are added. They are retired below `SCALE_DOWN`."""
     rate_limit_threshold: int = 80
-    """Fill at which first announces are rate limited."""
+    """Fill level of the job queue, in percent, at which clients' first announces are rate limited."""
     rate_limit_per_second: float = 100
-    """First announces allowed per second while rate limiting."""
+    """Clients' first announces of a torrent allowed per second once the queue reaches `rate_limit_threshold`."""
     rate_limit_burst: int = 200
     """Size of the rate limiter's token bucket."""
     throttle_threshold: int = 60
-    """Fill at which throttling starts."""
+    """Queue fill in percent at which throttling starts."""
     throttle_top: int = 20
-    """Maximum forwarders per announce while throttling; 0 disables throttling."""
+    """Maximum upstream trackers that receive an announce once the queue reaches `throttle_threshold`.
+
+    0 disables this throttling.
+    """
     max_forwarders: int = 100
     """Maximum forwarders per announce at any time."""
     retry_period: float = 300
     """Retry delay sent to refused clients."""
     suspension: float = 300
-    """Longest suspension of a failing forwarder, and the suspension after HTTP 429 without Retry-After."""
+    """Maximum seconds for which an upstream tracker is suspended because its requests keep failing.
+
+    A tracker that answers HTTP 429 without a Retry-After header is also suspended for this long.
+    """
     attempts: int = 5
     """Attempts before a request counts as failed."""
     retry_base: float = 0.5
-    """Retry n waits `retry_base * 2**n`."""
+    """Base of the retry delay in seconds. Retry n waits `retry_base * 2**n`."""
     fail_threshold: int = 0
     """Consecutive failed requests that disable a forwarder; 0 means never."""
 
@@ -49,5 +55,8 @@ class ForwardingSettings:
         return 10 * self.queue_size
 
     def held_limit(self, forwarders: int) -> int:
-        """Return the maximum number of jobs held per forwarder, given the number of forwarders."""
+        """Return how many jobs may wait outside the queue for each slow or suspended tracker.
+
+        `forwarders` is the number of upstream trackers.
+        """
         return max(1, min(self.queue_size, self.schedule_size // forwarders))

@@ -27,12 +27,15 @@ class ScheduledJob:
     forwarder: str
     peer_id: bytes
     time_to_execution: float
-    """Seconds; negative if the job is due and waits for the next tick."""
+    """Seconds until the job is due to run.
+
+    It is negative if that time has passed and the dispatcher has not yet moved the job to the queue.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class QueueStatus:
-    """The state of the queue, the retry schedule and the workers."""
+    """A snapshot of the queue of forwarding jobs, their retry schedule, and the worker tasks that send them."""
 
     depth: int
     """Jobs waiting for a worker."""
@@ -42,7 +45,7 @@ class QueueStatus:
     workers: int
     max_workers: int
     pending: int
-    """Jobs that are queued, held, scheduled or in flight."""
+    """Number of unfinished jobs: queued, waiting for a slow or suspended tracker, scheduled for retry, or running."""
     scheduled: int
     """Jobs in the retry schedule."""
     next_scheduled: tuple[ScheduledJob, ...]
@@ -59,11 +62,11 @@ class ForwarderStatus:
     url: str
     condition: ForwarderCondition
     cause: FailureCause | None
-    """Machine-readable reason for being blocked; None if enabled."""
+    """The machine-readable reason why this upstream tracker is suspended or disabled, or None if it is neither."""
     reason: str
     """Human-readable form of `cause`."""
     suspended_for: float
-    """Time until the next probe or the end of the suspension; 0 unless suspended."""
+    """Seconds until the upstream tracker's suspension ends and it is tried again; 0 unless it is suspended."""
     failures: int
     """Consecutive failed requests."""
     mean_response: float | None
@@ -80,7 +83,7 @@ class ForwarderStatus:
     """Attempts that failed or were refused."""
     is_isolated: bool = False
     held: int = 0
-    """Jobs that wait for this forwarder outside the queue."""
+    """Number of jobs that wait outside the main queue because this upstream tracker is slow or suspended."""
     warning: str = ""
     """The `warning message` of the last response."""
 

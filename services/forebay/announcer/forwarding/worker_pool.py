@@ -37,7 +37,10 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class WorkerPool:
-    """Runs between `workers` and `worker_limit` workers, and the requests of isolated forwarders beside them."""
+    """Runs the asyncio tasks that send forwarding jobs, between `workers` and `worker_limit` of them.
+
+    Requests to trackers that are slower than others run in additional tasks.
+    """
 
     def __init__(self, dispatcher: Dispatcher, send: Send, on_outcome: OnOutcome, clock: Clock) -> None:
         self._dispatcher = dispatcher
@@ -53,7 +56,7 @@ class WorkerPool:
         self._stopping = False
         self._workers: set[object] = set()
         self._occupied: dict[PendingKey, object] = {}
-        """The worker that waits for each request."""
+        """For each running request, by job key, the worker that is busy waiting for its response."""
 
     @property
     def workers(self) -> int:
@@ -61,11 +64,11 @@ class WorkerPool:
         return len(self._workers)
 
     def status(self) -> QueueStatus:
-        """Return the status of the queue, the retry schedule and the workers."""
+        """Return the status of the queue of forwarding jobs, their retry schedule, and this pool's worker tasks."""
         return queue_status(self._dispatcher, self.workers, self._clock.monotonic())
 
     async def finish(self, grace: float) -> None:
-        """Stop starting requests, and wait up to `grace` seconds for those in flight."""
+        """Stop starting requests to upstream trackers, and wait up to `grace` seconds for the running ones."""
         self._stopping = True
         with suppress(TimeoutError):
             async with asyncio.timeout(grace):
@@ -105,7 +108,10 @@ class WorkerPool:
                     self._start(group)
 
     async def _check_requests(self, group: asyncio.TaskGroup) -> NoReturn:
-        """Replace each worker that waits for an isolated forwarder. Its task ends with its request."""
+        """Periodically replace the workers that are stuck on a request to a slow tracker.
+
+        The replaced worker's task exits when its request finishes.
+        """
         while True:
             if not self._in_flight:
                 self._request_started.clear()
@@ -139,7 +145,10 @@ class WorkerPool:
             self._workers.discard(worker)
 
     def _should_retire(self) -> bool:
-        """Claim a pending retirement, and return whether the calling worker should exit."""
+        """Return whether the calling worker should exit because the pool is scaling down.
+
+        Each call decrements the number of workers that are still to be stopped, if that is above zero.
+        """
         if not self._retiring:
             return False
         self._retiring -= 1

@@ -30,9 +30,13 @@ DEFAULT_MIN_INTERVAL = 900
 FIRST_INTERVAL = 60
 """Seconds after which a new client is asked to return if the forwarders have supplied no peers yet."""
 OVERLOAD_INTERVAL = 300
-"""The same for a known client while the queue is long, which frequent announces would make longer."""
+"""Seconds after which a known client should announce again while the forwarding queue is overloaded.
+
+It applies if no upstream tracker has answered for the client's torrent yet. More frequent announces would lengthen the
+queue.
+"""
 LOOP_RETRY_SECONDS = 3600.0
-"""Time for which a forwarder that leads back to this announcer is not sent the same torrent again."""
+"""Retry delay, in seconds, in the refusal of an announce that this announcer has forwarded to itself."""
 BUSY_PROBLEM = (
     "new clients are refused because too many forwarding jobs wait: "
     "raise spec.forwarding.workers, unless `forebay announcer forwarders` shows that the trackers fail"
@@ -54,7 +58,11 @@ class Forward(Protocol):
     """Callback that forwards announces to upstream trackers."""
 
     def __call__(self, announce: Announce, knows: Callable[[Announce], bool], now: float, /) -> Refusal | None:
-        """Forward an announce. It may be refused only if `knows` returns False, that is, for a first announce."""
+        """Forward an announce to the upstream trackers, and return None, or else the reason for refusing it.
+
+        Only a client's first announce of a torrent may be refused. `knows` returns whether the client has announced the
+        torrent before.
+        """
         ...
 
 
@@ -78,7 +86,7 @@ class AnnounceSettings:
 
 @lru_cache(8)
 def _shortened(settings: AnnounceSettings, seconds: int) -> AnnounceSettings:
-    """Return the settings for a client that should return soon."""
+    """Return response settings with the announce interval shortened, so that the client announces again soon."""
     interval = min(settings.interval, seconds)
     min_interval = min(settings.min_interval, seconds // 2)
     return replace(settings, interval=interval, min_interval=min_interval)
@@ -86,7 +94,10 @@ def _shortened(settings: AnnounceSettings, seconds: int) -> AnnounceSettings:
 
 if TYPE_CHECKING:
     Respond = Callable[[Announce, Swarm, int, AnnounceSettings], _Response]
-    """Builds a response from an announce, the results of `register`, and the settings for this client."""
+    """Type of a function that builds an announce response.
+
+    It receives the announce, its swarm, the client's index in the swarm's peer list, and the response settings.
+    """
 
 
 class AnnounceHandler:
@@ -100,26 +111,39 @@ class AnnounceHandler:
         forward: Forward | None = None,
         upstream_wait: UpstreamWait | None = None,
     ) -> None:
-        """If `forward` is None, nothing is forwarded."""
+        """Create the handler. If `forward` is None, nothing is forwarded."""
         self.table = table
         self.access = access
         self.settings = settings
         self.trusted_clients: TrustedNetworks | None = None
         """The clients that may state their own address."""
         self.id = token_bytes(ANNOUNCER_ID_BYTES)
-        """Marks the announces that this announcer forwards."""
+        """This announcer's random ID, which it adds to each announce that it forwards.
+
+        An incoming announce that already carries this ID has gone around a forwarding loop.
+        """
         self.returned = 0
-        """Number of announces that came back through other announcers."""
+        """Number of announces that this announcer forwarded and that came back through other announcers."""
         self.is_due: Callable[[bytes, float], bool] = lambda *_: forward is not None
-        """Returns whether a known client's announce of a torrent, without an event, has to pass `forward`."""
+        """A function that says whether it is time to announce a torrent to any upstream tracker again.
+
+        It takes the info hash and the current time. If it returns False, a periodic announce from a known client need
+        not be forwarded.
+        """
         self.on_refusal: Callable[[str, str, bytes], None] = lambda *_: None
-        """Called with the reason, the problem and the client's address, for refusals that need an administrator."""
+        """Callback for a refused announce that needs an administrator's attention.
+
+        It receives a reason code such as `TRACKER_FULL`, a description of the problem, and the client's address.
+        """
         self.backpressure = Backpressure()
-        """Frontends pass no announce to `handle` during its pause."""
+        """Tells the HTTP, UDP and gRPC frontends when they must pause passing announces to `handle`."""
         self._forward = forward
         self._upstream_wait = upstream_wait
         self.forwarders = upstream_wait.forwarders if upstream_wait else ()
-        """A live view. While it is empty, `handle` never defers a response."""
+        """A live view of the upstream trackers that are not paused.
+
+        While there are none, `handle` never delays a response to wait for their peers.
+        """
 
     def handle(
         self, announce: Announce, now: float, respond: Respond[_Response]
@@ -141,9 +165,11 @@ class AnnounceHandler:
         return len(via) >= MAX_VIA_BYTES or any(via.startswith(self.id, at) for at in hops)
 
     def _looped(self, announce: Announce) -> Swarm:
-        """Return the swarm for an announce that has come back, and must be neither registered nor forwarded.
+        """Return the swarm with which to answer an announce that has gone around a forwarding loop.
 
-        Another announcer still gets our peers, as it would for one of its own clients. Raises `RefusedError`.
+        The announce is neither registered nor forwarded. If it came back through another announcer, that announcer
+        still gets our peers. Raises `RefusedError` if this announcer forwarded it directly to itself, or if the torrent
+        is not allowed.
         """
         self._check_access(announce)
         if announce.via == self.id:
@@ -174,15 +200,20 @@ class AnnounceHandler:
         return wait.defer(announce, swarm, self.settings.upstream_wait, respond_now) or respond_now()
 
     def expects_first_response(self, info_hash: bytes, swarm: Swarm, now: float) -> bool:
-        """Return whether no forwarder has answered for a torrent yet, but one may do so soon.
+        """Return whether a torrent's first response from an upstream tracker is missing but may arrive soon.
 
-        This concerns known clients too: a restart keeps them, but not what the forwarders had supplied.
+        This also matters for known clients, because a restart keeps the clients but not the peers from upstream
+        trackers.
         """
         wait = self._upstream_wait
         return wait is not None and not swarm.has_upstream_response and wait.can_ask(info_hash, now, FIRST_INTERVAL)
 
     def _needs_upstream_peers(self, announce: Announce, now: float) -> bool:
-        """Return whether the torrent has no upstream peers, and the client is new or no forwarder has answered yet."""
+        """Return whether the response to an announce should wait for peers from upstream trackers.
+
+        This requires that the client wants peers, and that upstream trackers have supplied none for the torrent yet. A
+        new client then waits. A known client waits only if the torrent's first upstream response is expected soon.
+        """
         swarm = self.table.get(announce.info_hash)
         if swarm is not None:
             if swarm.has_upstream_peers:
@@ -222,7 +253,10 @@ class AnnounceHandler:
         return numwant if numwant < settings.max_numwant else settings.max_numwant
 
     def peer_infos(self, announce: Announce, swarm: Swarm, index: int) -> list[PeerInfo]:
-        """Select peers for the client at `index`, those of its own address family first."""
+        """Select the peers, with their peer IDs, for the response to the client at `index` in the swarm.
+
+        Peers of the client's own IP address family come first.
+        """
         count, family, seeder, random = (
             self.numwant(announce),
             len(announce.address),
@@ -235,7 +269,7 @@ class AnnounceHandler:
 
     def scrape(self, info_hashes: Iterable[bytes]) -> list[SwarmStats]:
         """Return each swarm's statistics, or zeros if it is not tracked."""
-        return [self.table.stats(each) if self.access.permits(each) else EMPTY_STATS for each in info_hashes]
+        return [self.table.stats(key) if self.access.permits(key) else EMPTY_STATS for key in info_hashes]
 
 
 @dataclass(slots=True)

@@ -15,7 +15,10 @@ from forebay.announcer.frontends.single_datagrams import MAX_PACKET_BYTES, MAX_P
 from forebay.announcer.wire.addresses import unmapped
 
 IP_PKTINFO, IPV6_RECVPKTINFO = 8, 49
-"""Linux socket options that not every Python defines."""
+"""Linux socket options that report the local address at which each UDP packet arrived.
+
+Not every Python version defines them.
+"""
 _WILDCARDS = ("0.0.0.0", "::")  # noqa: S104 only compared
 
 _libc = ctypes.CDLL(None)
@@ -70,10 +73,14 @@ _MESSAGE_BYTES = ctypes.sizeof(_Message)
 
 
 class DatagramBatch:
-    """The buffers for one socket. A response leaves from the address that was asked, as clients drop any other."""
+    """Buffers for receiving and answering a batch of UDP packets on one socket.
+
+    Each response is sent from the address at which its request arrived, because clients drop responses from any other
+    address.
+    """
 
     def __init__(self, sock: socket.socket, host: str) -> None:
-        """`sock` is non-blocking, and is about to be bound to `host`."""
+        """Allocate the buffers for `sock`, which is non-blocking and is about to be bound to `host`."""
         self._socket = sock
         self._layout = layout = _LAYOUTS[sock.family]
         if is_wildcard := host in _WILDCARDS:
@@ -81,7 +88,7 @@ class DatagramBatch:
         # Unlike a bytearray, a map yields `bytes` when it is sliced, and cannot be resized by an assignment.
         self._memory = mmap.mmap(-1, _SLOTS.stop, flags=mmap.MAP_PRIVATE)
         self._vectors = (ctypes.c_size_t * (2 * MAX_PACKETS))()
-        """A `struct iovec` for each slot: the packet's address and length."""
+        """One `struct iovec` for each packet buffer, with the buffer's memory address and length."""
         self._messages = (_Message * MAX_PACKETS)()
         base = ctypes.addressof(ctypes.c_char.from_buffer(self._memory))
         control_size = socket.CMSG_SPACE(layout.info_size) if is_wildcard else 0
@@ -100,7 +107,10 @@ class DatagramBatch:
         self._no_interfaces = memoryview(bytes(MAX_PACKETS * _INT_BYTES)).cast("I")
 
     def receive(self) -> list[tuple[bytes, bytes]]:
-        """Return the waiting packets, each with its packed source address. They replace the previous batch."""
+        """Receive a batch of waiting UDP packets, and return each with its packed source address.
+
+        This overwrites the buffers of the previous batch.
+        """
         for view, initial in self._initial:
             view[:] = initial
         count: int = _libc.recvmmsg(self._socket.fileno(), self._messages_at, MAX_PACKETS, 0, None)
@@ -130,16 +140,22 @@ class DatagramBatch:
         return lost + self._send(first, len(responses))
 
     def return_path(self, index: int) -> bytes:
-        """Return what `respond_later` needs to answer a packet of the batch."""
+        """Return the address data of the batch's packet at `index`, so that `respond_later` can answer it."""
         return self._memory[_SLOTS[index] : _SLOTS[index] + _PACKET_AT]
 
     def respond_later(self, return_path: bytes, response: bytes) -> int:
-        """Like `respond`, for one packet of an earlier batch. The current batch must have been answered."""
+        """Send a delayed response to a packet of an earlier batch. Returns 1 if sending failed, and otherwise 0.
+
+        The current batch must have been answered.
+        """
         self._memory[:_PACKET_AT] = return_path
         return self.respond([response])
 
     def _send(self, first: int, end: int) -> int:
-        """Send the responses in a range of slots, and return the number that the kernel refused."""
+        """Send the prepared responses from buffer `first` up to but excluding `end`.
+
+        Return the number of responses that the kernel refused.
+        """
         lost = 0
         while first < end:
             sent: int = _libc.sendmmsg(
@@ -151,5 +167,8 @@ class DatagramBatch:
 
 
 def _integers(view: memoryview, offset: int, stride: int) -> memoryview:
-    """Return a view of one unsigned integer in each of an array of structures. Both numbers are in bytes."""
+    """Return a view of the same unsigned integer field in every element of an array of C structures.
+
+    `offset` is the field's position and `stride` the structure's size, both in bytes.
+    """
     return view.cast("I")[offset // _INT_BYTES :: stride // _INT_BYTES]

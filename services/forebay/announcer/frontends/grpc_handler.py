@@ -36,7 +36,7 @@ class GrpcHandler:
             if backpressure.pause:
                 now += await backpressure.wait()
             answers.append(self.announce(request, caller, now))
-        return [await each if isinstance(each, asyncio.Future) else each for each in answers]
+        return [await item if isinstance(item, asyncio.Future) else item for item in answers]
 
     def announce(
         self, request: pb.ClientAnnounce, caller: bytes, now: float

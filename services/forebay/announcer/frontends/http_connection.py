@@ -21,14 +21,19 @@ log = structlog.stdlib.get_logger(__name__)
 # Plain integers, because combining enum members costs as much as a system call.
 MSG_MORE = int(getattr(socket, "MSG_MORE", 0))
 MSG_DONTWAIT = int(socket.MSG_DONTWAIT) if sys.platform == "linux" else 0
-"""Saves the system call that makes a socket non-blocking. macOS has the flag too, but ignores it when sending."""
+"""Flag that makes a single `recv` or `send` non-blocking, which saves a system call for each socket.
+
+It is 0 except on Linux. macOS has the flag too, but ignores it when sending.
+"""
 
 
 class HttpConnection:
-    """Reads only while no response is unsent or deferred, so that neither requests nor responses can pile up.
+    """One client's HTTP connection to the tracker.
 
-    Most clients send one request and close. Their socket never enters the event loop, because setting up an asyncio
-    transport costs more than the announce.
+    It stops reading while a response is unsent or delayed, so that neither requests nor responses can pile up.
+
+    Most clients send one request and then close the connection. Such a socket is read and answered directly, and is
+    never registered with the event loop. Setting up an asyncio transport would cost more than handling the announce.
     """
 
     __slots__ = ("_clock", "_connections", "_protocol", "_socket", "is_reading", "last_active", "unsent")
@@ -36,13 +41,16 @@ class HttpConnection:
     def __init__(
         self, sock: socket.socket, protocol: HttpServerProtocol, connections: set[HttpConnection], clock: Clock
     ) -> None:
-        """The connection is a member of `connections` while it is open. Call `read` to start it."""
+        """Wrap an accepted socket, and keep it in `connections` while it is open. Call `read` to start it."""
         self.last_active = clock.monotonic()
         """Monotonic time of the last complete request."""
         self.is_reading = False
         """Whether the event loop waits for the socket to become readable."""
         self.unsent = b""
-        """Unless this is empty, the event loop waits for the socket to become writable."""
+        """Response bytes that are not sent yet.
+
+        While there are any, the event loop waits for the socket to become writable.
+        """
         self._socket = sock
         self._protocol = protocol
         self._connections = connections
@@ -57,7 +65,7 @@ class HttpConnection:
         self._protocol.trust(proxies)
 
     def read(self) -> None:
-        """Answer the requests that have arrived."""
+        """Read the available data from the client's socket, and answer the complete HTTP requests in it."""
         try:
             data = self._socket.recv(READ_BYTES, MSG_DONTWAIT)
         except BlockingIOError:
@@ -83,7 +91,10 @@ class HttpConnection:
         self._send(responses)
 
     def _send(self, data: bytes) -> None:
-        """Send what the socket accepts, and wait for whatever has to happen next."""
+        """Send as much of `data` as the socket accepts, without blocking.
+
+        Then wait to send the rest, close the connection, wait for a delayed response, or resume reading.
+        """
         protocol = self._protocol
         # MSG_MORE puts the last response and the FIN in one packet.
         flags = MSG_DONTWAIT | MSG_MORE if protocol.should_close else MSG_DONTWAIT

@@ -25,7 +25,7 @@ class HttpHandler:
     """Builds the response bodies for announces, scrapes and additional pages."""
 
     def __init__(self, handler: AnnounceHandler, pages: Mapping[bytes, Callable[[bytes], Page]]) -> None:
-        """`pages` maps a path to a function that takes the query string."""
+        """Create the handler. `pages` maps a path to a function that takes the query string."""
         self.counters = RequestCounters()
         self._handler = handler
         self._pages = pages
@@ -50,9 +50,10 @@ class HttpHandler:
         return response
 
     def _refresh(self, query: bytes, address: bytes, now: float) -> bytes | None:
-        """Answer an announce that only repeats the client's last one. For any other, do nothing and return None.
+        """Answer a routine announce from a known, unchanged client on a fast path.
 
-        Most announces are of this kind. The results are those of `AnnounceHandler.handle`, with fewer calls.
+        Returns None, and changes nothing, for any other announce. Most announces are routine. The result is equivalent
+        to that of `AnnounceHandler.handle`, but needs fewer function calls.
         """
         handler, settings = self._handler, self._settings
         if settings is not handler.settings or (fields := read_refresh(query)) is None:
@@ -90,7 +91,7 @@ class HttpHandler:
         return scrape_response(dict(zip(info_hashes, self._handler.scrape(info_hashes), strict=True)))
 
     def get_page(self, path: bytes, query: bytes) -> Page:
-        """Return the page at any other path, or 404."""
+        """Render the additional page that is registered for `path`, or return a 404 page if there is none."""
         render = self._pages.get(path)
         return render(query) if render is not None else Page(b"not found\n", status=HTTPStatus.NOT_FOUND)
 

@@ -17,9 +17,10 @@ _OK_TEMPLATE = b"HTTP/1.1 200 OK\r\nContent-Type: text/plain\r\nContent-Length: 
 
 
 def response(page: Page | bytes, line: bytes) -> bytes:
-    """Serialize a response. `line` is `CLOSE`, `KEEP_ALIVE`, or empty, which keeps an HTTP/1.1 connection open.
+    """Serialize an HTTP response.
 
-    Plain bytes are a bencoded tracker response and take a fast path.
+    `line` is the Connection header: `CLOSE`, `KEEP_ALIVE`, or empty, which keeps an HTTP/1.1 connection open. If `page`
+    is `bytes`, it is a bencoded tracker response, and is sent with status 200 on a fast path.
     """
     if isinstance(page, bytes):
         return _OK_TEMPLATE % (len(page), line, page)

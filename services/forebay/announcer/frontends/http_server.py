@@ -26,7 +26,10 @@ if TYPE_CHECKING:
     from forebay.runtime.grpc.refusals import Refusals
 
 DEFER_SECONDS = 1
-"""Time after which the kernel hands over a connection that has sent nothing, so that the limits apply to it."""
+"""Value of `TCP_DEFER_ACCEPT`: the seconds for which the kernel holds back a silent new connection.
+
+After that, the server accepts the connection, so that its connection and idle limits apply.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,7 +37,7 @@ class HttpLimits:
     """Limits on client connections."""
 
     max_connections: int = 20_000
-    """Further connections are closed immediately."""
+    """Maximum number of open connections. Further ones are closed immediately."""
     idle: float = 60.0
     """Seconds without a complete request after which a connection is closed."""
 
@@ -81,7 +84,7 @@ class HttpServer:
             listeners.append(other)
         for listener in listeners:
             _defer_accept(listener)
-        self._acceptor = Acceptor([_Listener(each) for each in listeners], self._accept, self._refusals.record)
+        self._acceptor = Acceptor([_Listener(one) for one in listeners], self._accept, self._refusals.record)
         self._reaper = asyncio.create_task(self._close_idle())
         return self._acceptor.port
 
@@ -108,14 +111,15 @@ class HttpServer:
         while True:
             await self.clock.sleep(self.limits.idle / 4)
             before = self.clock.monotonic() - self.limits.idle
-            for connection in [each for each in self.connections if each.last_active < before]:
+            for connection in [other for other in self.connections if other.last_active < before]:
                 connection.abort()
 
 
 def _defer_accept(listener: socket.socket) -> None:
-    """Accept a connection only once its request has arrived, so that it need not enter the event loop.
+    """Set `TCP_DEFER_ACCEPT`, so that a connection is accepted only once its request has arrived.
 
-    The client's `connect` does not wait for that, so TCP probes succeed. The option is only an optimization.
+    The request can then be answered at once, without registering the socket with the event loop. The client's `connect`
+    still completes immediately, so TCP probes succeed. The option is only an optimization, so errors are ignored.
     """
     if option := getattr(socket, "TCP_DEFER_ACCEPT", None):
         with suppress(OSError):

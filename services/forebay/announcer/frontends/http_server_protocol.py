@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 _END = b"\r\n\r\n"
 _LINE_FEED, _RETURN = b"\n\r"
-"""Searching bytes for an integer is several times as fast as for other bytes."""
+"""The byte values of LF and CR. Searching for an integer is several times as fast as for other bytes."""
 MAX_HEAD_BYTES = 8192
 """Maximum size of the request line and headers."""
 _METHOD = b"GET "
@@ -42,11 +42,14 @@ class HttpServerProtocol:
     )
 
     def __init__(self, handler: HttpHandler, proxies: TrustedProxies, source: bytes) -> None:
-        """`source` is the packed address of the connection's peer."""
+        """Start a connection whose peer has the packed address `source`."""
         self.should_close = False
         """Whether to close the connection after sending the responses."""
         self.deferred: asyncio.Future[bytes] | None = None
-        """The body of a response that waits for upstream peers. Call `resume` when it is done."""
+        """A future for the body of a response that is delayed until upstream trackers supply peers, or None.
+
+        Call `resume` when it is done.
+        """
         self._handler = handler
         self._source = source
         self._proxies = proxies
@@ -54,7 +57,7 @@ class HttpServerProtocol:
         self._buffer = b""
 
     def trust(self, proxies: TrustedProxies) -> None:
-        """Set the proxies whose X-Forwarded-For counts, from the next request on."""
+        """Set the proxies whose X-Forwarded-For headers are trusted, starting with the next request."""
         self._proxies = proxies
 
     def receive(self, data: bytes, now: float) -> bytes:
@@ -71,7 +74,10 @@ class HttpServerProtocol:
         return b"".join(responses)
 
     def _respond_unterminated(self, now: float) -> bytes:
-        """Refuse an oversized head, answer one whose lines end in LF alone, or else wait for more."""
+        """Handle buffered request data that lacks the CRLF blank line which ends the headers.
+
+        Reject it if it is too long, answer it if its lines end in LF alone, and otherwise wait for more data.
+        """
         head, end, _ = self._buffer.partition(b"\n\n")
         if len(self._buffer) > MAX_HEAD_BYTES:
             return self._reject(HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE)
@@ -82,7 +88,10 @@ class HttpServerProtocol:
         return self._respond(head.replace(b"\n", b"\r\n") + b"\r\nConnection: close", now)
 
     def resume(self, body: bytes, now: float) -> bytes:
-        """Return the deferred response, followed by those to any requests that were pipelined behind it."""
+        """Return the bytes of a delayed response that is now ready, given its `body`.
+
+        They are followed by the responses to any requests that were pipelined behind it.
+        """
         self.deferred = None
         return self._response(body) + self.receive(b"", now)
 
@@ -119,7 +128,10 @@ class HttpServerProtocol:
         return self._handler.get_page(path, query)
 
     def _reject(self, status: HTTPStatus, body: bytes = b"") -> bytes:
-        """Return a final response: after an invalid request, the start of the next one is unknown."""
+        """Return an error response, and mark the connection for closing.
+
+        After an invalid request, the start of the next one cannot be found.
+        """
         self.should_close = True
         return response(Page(body or status.phrase.encode() + b"\n", status=status), CLOSE)
 
@@ -131,14 +143,14 @@ def _is_announce(path: bytes, query: bytes) -> bool:
 
 
 class RequestHeaders(NamedTuple):
-    """The relevant parts of a request's version and headers."""
+    """The facts that the tracker needs from an HTTP request's version and headers, such as keep-alive."""
 
     keep_alive: bool
     """Whether the connection stays open after the response."""
     explicit: bool
     """Whether the client sent `Connection: keep-alive`, as HTTP/1.0 requires, and expects it in the response."""
     is_valid: bool
-    """Whether the version is supported and no body follows."""
+    """Whether the request uses HTTP/1.0 or HTTP/1.1 and has no body, as the tracker requires."""
     forwarded: bytes
     """All X-Forwarded-For values, joined by commas."""
 

@@ -42,7 +42,7 @@ class ListenAddresses(NamedTuple):
 
 
 class _ListenConfig(NamedTuple):
-    """The most recently requested configuration."""
+    """The most recently requested listen addresses, trusted proxies and HTTP connection limits."""
 
     addresses: ListenAddresses
     proxies: TrustedProxies
@@ -55,14 +55,14 @@ class Listeners:
     def __init__(
         self, handler: AnnounceHandler, pages: Mapping[bytes, Callable[[bytes], Page]], refusals: Refusals, clock: Clock
     ) -> None:
-        """`pages` maps additional HTTP paths to functions that take the query string."""
+        """Create the handlers. `pages` maps additional HTTP paths to functions that take the query string."""
         self.http_handler = HttpHandler(handler, pages)
         self.connection_ids = ConnectionIds(token_bytes(SECRET_BYTES))
         self.udp_handler = UdpHandler(handler, self.connection_ids)
         self.http_port: int | None = None
-        """None while HTTP is not served."""
+        """The bound HTTP port, or None while HTTP is not served."""
         self.udp_port: int | None = None
-        """None while UDP is not served."""
+        """The bound UDP port, or None while UDP is not served."""
         self.problems: dict[str, str] = {}
         """Current bind errors by protocol."""
         self._refusals = refusals

@@ -18,10 +18,10 @@ MAX_ADDRESS_LENGTH = 60
 
 
 class TrustedNetworks:
-    """Networks from which a stated address is believed."""
+    """The IP networks whose hosts are trusted to state a client's address in a request."""
 
     def __init__(self, networks: Iterable[Network] = ()) -> None:
-        self._ranges = [(each.network_address.packed, each.broadcast_address.packed) for each in networks]
+        self._ranges = [(net.network_address.packed, net.broadcast_address.packed) for net in networks]
 
     def trusts(self, address: bytes) -> bool:
         """Return whether a packed address belongs to one of the networks."""
@@ -49,7 +49,7 @@ class TrustedProxies(TrustedNetworks):
 
 
 def _read(entry: bytes) -> bytes:
-    """Parse an address with an optional port."""
+    """Return the packed IP address in one X-Forwarded-For entry, ignoring any port after it."""
     text = entry.decode("latin-1")[:MAX_ADDRESS_LENGTH]
     if text.startswith("["):
         text = text[1:].partition("]")[0]

@@ -10,11 +10,11 @@ from forebay.announcer.wire.addresses import unmapped
 MAX_PACKETS = 64
 """Packets handled before yielding to the event loop; less than a millisecond of work."""
 MAX_PACKET_BYTES = 2048
-"""Longer requests are truncated, and longer responses are not sent."""
+"""Maximum packet size in bytes. Longer requests are truncated, and longer responses are not sent."""
 
 
 class SingleDatagrams:
-    """Like `DatagramBatch`, except that the routing table chooses the source address of a response."""
+    """Receives and answers UDP packets one by one. The routing table chooses the source address of a response."""
 
     def __init__(self, sock: socket.socket) -> None:
         self._socket = sock
@@ -38,11 +38,14 @@ class SingleDatagrams:
         return sum(self.respond_later(sender, response) for sender, response in pairs if response is not None)
 
     def return_path(self, index: int) -> Any:
-        """Return what `respond_later` needs to answer a packet of the batch."""
+        """Return the address that sent packet number `index` of the last `receive` call.
+
+        Pass it to `respond_later` to answer that packet.
+        """
         return self._senders[index]
 
     def respond_later(self, return_path: Any, response: bytes) -> int:
-        """Like `respond`, for one packet of an earlier batch."""
+        """Send a delayed response to a packet of an earlier batch. Returns 1 if sending failed, and otherwise 0."""
         if len(response) > MAX_PACKET_BYTES:
             return 1
         try:

@@ -57,14 +57,17 @@ class UdpHandler:
 
     @property
     def pause(self) -> asyncio.Future[None] | None:
-        """Present while no packets should be read, and done when that ends."""
+        """A future that completes when UDP packets may be read again, or None if reading is not paused."""
         return self._handler.backpressure.pause
 
     def handle_refreshes(self, packets: Iterable[tuple[bytes, bytes]], now: float) -> list[bytes | None]:
-        """Answer those of a batch of packets and addresses that only repeat an announce. The rest need `handle`.
+        """Answer the periodic announces of known, unchanged clients in a batch of UDP packets.
 
-        The responses equal those of `handle`. This is one flat loop, because calls and objects would cost more than
-        the work itself. The packets of one torrent keep their order.
+        This fast path gives responses equivalent to those of `handle`. The result has one item per packet. The item is
+        None for any other packet, which the caller must then pass to `handle`. The packets of one torrent are still
+        processed in their original order.
+
+        The code is one flat loop, because function calls and temporary objects would cost more than the work itself.
         """
         handler, is_valid, verified = self._handler, self._ids.is_valid, self._ids.verified(now).get
         get_swarm, permits, is_due, random = (
@@ -164,7 +167,7 @@ class UdpHandler:
 
 
 def _is_from_client(packet: bytes) -> bool:
-    """Return whether an announce has valid options, and was not forwarded."""
+    """Return whether a UDP announce comes directly from a client, not from another announcer, and has valid options."""
     try:
         return not read_via(packet)
     except RequestError:

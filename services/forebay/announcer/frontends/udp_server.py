@@ -28,7 +28,10 @@ Datagrams = DatagramBatch | SingleDatagrams
 
 
 class UdpServer:
-    """Reads its sockets directly, because an asyncio transport costs more per packet than handling the request."""
+    """The tracker's UDP server.
+
+    It reads its sockets directly, because an asyncio transport costs more per packet than handling the request.
+    """
 
     def __init__(self, handler: UdpHandler, clock: Clock) -> None:
         self.handler = handler
@@ -102,7 +105,10 @@ class UdpServer:
 
 
 def _other_loopback(configured: str, bound: str) -> str:
-    """Return the address of `localhost` that a listener also needs, or "". UDP clients try only one of the two."""
+    """Return the loopback address of the other IP version if the server must bind it too, or else "".
+
+    `localhost` resolves to both 127.0.0.1 and ::1. A UDP client tries only one of them, so the server listens on both.
+    """
     if bound in IPV4_LOCALHOST:
         return IPV6_LOOPBACK
     return "127.0.0.1" if configured == "localhost" else ""

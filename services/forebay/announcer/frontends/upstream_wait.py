@@ -33,7 +33,7 @@ class _Waiter(NamedTuple):
 
 
 class UpstreamWait:
-    """The deferred responses, by torrent."""
+    """Delays announce responses until an upstream tracker has supplied peers for the torrent."""
 
     def __init__(self, dispatcher: Dispatcher) -> None:
         self._dispatcher = dispatcher
@@ -41,29 +41,31 @@ class UpstreamWait:
         self._count = 0
         self._is_closed = False
         self.forwarders = dispatcher.forwarders.all()
-        """A live view of the unpaused forwarders, for a quick test on every announce."""
+        """A live view of the upstream trackers that are not paused. Every announce checks whether it is empty."""
 
     @property
     def is_overloaded(self) -> bool:
-        """Whether so many jobs are queued that a new one will not run soon."""
+        """Whether the forwarding queue is so full that a new announce would not reach an upstream tracker soon."""
         return self._dispatcher.jobs.queue.reaches(self._dispatcher.settings.scale_threshold)
 
     def can_ask(self, info_hash: bytes, now: float, within: float) -> bool:
-        """Return whether a working forwarder's next announce or retry of a torrent is due in `within` seconds."""
+        """Return whether a responsive upstream tracker may be sent this torrent in the next `within` seconds."""
         next_announce = self._dispatcher.eligibility.next_announce
         return any(
-            each.timer.pace is not Pace.SILENT
-            and each.blocked_until <= now
-            and next_announce(info_hash, each) <= now + within
-            for each in self.forwarders
+            state.timer.pace is not Pace.SILENT
+            and state.blocked_until <= now
+            and next_announce(info_hash, state) <= now + within
+            for state in self.forwarders
         )
 
     def defer(
         self, announce: Announce, swarm: Swarm, seconds: float, respond: Callable[[], _Response]
     ) -> asyncio.Future[_Response] | None:
-        """Return a future for the result of `respond`, or None if no peers can be expected within `seconds`.
+        """Delay the response to an announce until upstream trackers supply peers, and return a future for it.
 
-        `respond` is called when peers arrive, when none are expected any more, or after `seconds`.
+        Returns None if the client should be answered at once, for example because no peers can be expected within
+        `seconds`. Otherwise `respond` builds the response when peers arrive, when none are expected any more, or after
+        `seconds`.
         """
         info_hash = announce.info_hash
         is_full = self._count >= MAX_WAITING or len(self._waiting.get(info_hash, ())) >= MAX_WAITING_PER_TORRENT
@@ -77,14 +79,17 @@ class UpstreamWait:
         return future
 
     def request_ended(self, info_hash: bytes) -> None:
-        """Answer the clients of a torrent that have no more reason to wait."""
+        """After an upstream request ends, answer the clients that wait for this torrent's peers.
+
+        They keep waiting only if no peers have arrived and some are still expected.
+        """
         if waiters := self._waiting.get(info_hash):
             for future, waiter in list(waiters.items()):
                 if waiter.swarm.has_upstream_peers or not self._expects_peers(waiter.announce, waiter.seconds):
                     self._respond(info_hash, future)
 
     async def close(self) -> None:
-        """Answer all waiting clients, and defer no more responses."""
+        """Answer all clients that are waiting for upstream peers, and delay no further responses."""
         self._is_closed = True
         for info_hash, waiters in list(self._waiting.items()):
             for future in list(waiters):
@@ -92,7 +97,10 @@ class UpstreamWait:
         await asyncio.sleep(0)  # the servers send the responses in the next iteration of the event loop
 
     def _expects_peers(self, announce: Announce, seconds: float) -> bool:
-        """Return whether the announce is on its way to a forwarder that usually answers within `seconds`."""
+        """Return whether an upstream tracker is likely to answer this announce within `seconds`.
+
+        The announce must already be on its way to that tracker.
+        """
         jobs = self._dispatcher.jobs
         forwarders = self._dispatcher.forwarders
         return any(

@@ -1,8 +1,10 @@
-"""Buffers job changes that have not been written to Redis yet.
+"""Buffers the changes to forwarding jobs that have not been written to Redis yet.
 
-- Only the latest change of a job is kept, because its row holds only its current state.
-- Changes that free memory can be taken apart from the others, so that a full Redis can still be drained.
-- A batch whose write has failed returns to the buffer. It may have been written, so its rows are assumed to exist.
+- Only the latest change of each job is kept, because Redis stores only a job's current state.
+- Changes that free Redis memory, such as deletions, can be fetched on their own. They can then be written even while
+  Redis is full.
+- If writing a batch fails, its changes return to the buffer. Redis may have applied the write anyway, so the batch's
+  jobs are assumed to be stored there.
 """
 
 from __future__ import annotations
@@ -16,19 +18,27 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.job import Job, PendingKey
 
 Batch = dict["PendingKey", "Job | None"]
-"""Jobs to write by key; None deletes the row."""
+"""A set of changes to the Redis job table, by job key. Each value is the job to store, or None to delete the job."""
 
 
 class ChangeBuffer:
-    """Holds the latest change per key. A job that is created and removed between two writes is never written."""
+    """Buffers the changes to forwarding jobs until they are written to Redis.
+
+    Only the latest change of each job is kept. A job that is created and removed between two writes never reaches
+    Redis.
+    """
 
     def __init__(self) -> None:
         self._unwritten: Batch = {}
         self._freeing: set[PendingKey] = set()
-        """Keys whose change lets Redis free memory: deletions, and jobs that have left the overflow stream."""
+        """Keys of the jobs whose buffered change frees Redis memory when it is written.
+
+        Deleting a job is such a change. So is saving a job that came from the overflow stream, because its entry in
+        that stream can be deleted afterward.
+        """
         self._taken_freeing: set[PendingKey] = set()
         self._rows: set[PendingKey] = set()
-        """Keys that have, or may have, a row in Redis."""
+        """Keys of the jobs that are stored, or may be stored, in the Redis job table."""
 
     def __len__(self) -> int:
         return len(self._unwritten)
@@ -37,13 +47,17 @@ class ChangeBuffer:
         return key in self._unwritten
 
     def job_updated(self, job: Job, *, is_moved: bool = False) -> None:
-        """Buffer a job's current state. `is_moved` means that its row replaces an entry of the overflow stream."""
+        """Buffer a job's current state for writing to Redis.
+
+        `is_moved` means that the job came from the overflow stream, so that writing it lets Redis delete the stream
+        entry.
+        """
         self._unwritten[job.pending_key] = job
         if is_moved:
             self._freeing.add(job.pending_key)
 
     def job_removed(self, key: PendingKey) -> None:
-        """Buffer a job's removal, or drop its unwritten state if it has no row."""
+        """Buffer the deletion of a job from Redis. If Redis does not have the job, only discard its buffered change."""
         if key in self._rows:
             self.delete_row(key)
         else:
@@ -51,21 +65,24 @@ class ChangeBuffer:
             self._freeing.discard(key)
 
     def found(self, key: PendingKey) -> None:
-        """Record that Redis has a row with this key."""
+        """Record that the Redis job table already contains the job with this key."""
         self._rows.add(key)
 
     def delete_row(self, key: PendingKey) -> None:
-        """Buffer the deletion of an existing row."""
+        """Buffer the deletion of a job that is stored in the Redis job table."""
         self._unwritten[key] = None
         self._freeing.add(key)
 
     @property
     def freeing(self) -> int:
-        """Number of the changes that let Redis free memory."""
+        """Number of buffered changes that would free Redis memory when written."""
         return len(self._freeing)
 
     def take(self, limit: int, *, only_freeing: bool = False) -> Batch:
-        """Remove and return up to `limit` changes: the oldest, or any that let Redis free memory."""
+        """Remove and return up to `limit` buffered changes, oldest first.
+
+        With `only_freeing`, return only changes that free Redis memory, in any order.
+        """
         keys = list(islice(self._freeing if only_freeing else self._unwritten, limit))
         batch = {key: self._unwritten.pop(key) for key in keys}
         self._taken_freeing = self._freeing.intersection(keys)
@@ -74,20 +91,30 @@ class ChangeBuffer:
         return batch
 
     def written(self, batch: Batch) -> None:
-        """Record that the last batch was written."""
+        """Record that a batch of job changes was written to Redis, so that its deleted rows no longer exist."""
         self._rows.difference_update(key for key, job in batch.items() if job is None)
 
     def failed(self, batch: Batch) -> None:
-        """Put back the last batch, whose write may have failed. Newer changes to the same keys take precedence."""
+        """Return a batch of job changes to the buffer after its write to Redis may have failed.
+
+        Newer changes to the same jobs take precedence.
+        """
         self._unwritten = batch | self._unwritten
         self._freeing |= self._taken_freeing
 
     def count_missing(self, rows: set[PendingKey]) -> int:
-        """Count the rows that were written, have not changed since, and are not among these."""
+        """Count the jobs that should be in Redis but are missing from `rows`, the keys found there.
+
+        Jobs with unwritten changes are not counted.
+        """
         return len(self._rows - rows - self._unwritten.keys())
 
     def reconcile(self, rows: set[PendingKey], jobs: Iterable[Job]) -> None:
-        """Buffer the changes needed, given all the rows in Redis and all the jobs that should be there."""
+        """Update the buffered changes after the job table has been read from Redis.
+
+        `rows` has the keys found there. Each of `jobs` that Redis lacks is buffered for writing, and deletions of
+        absent rows are dropped.
+        """
         for job in jobs:
             if job.pending_key not in rows:
                 self._unwritten[job.pending_key] = job

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 SIZE = 8
 """Digest length in bytes."""
 NO_DIGEST = bytes(SIZE)
-"""Placeholder for a forwarder that is not configured."""
+"""All-zero digest that stands for the settings of an upstream tracker that is not configured."""
 
 
 @lru_cache(16384)

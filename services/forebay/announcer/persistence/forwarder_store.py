@@ -29,12 +29,12 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class BlockedForwarder(NamedTuple):
-    """One entry of the file. The field names are its JSON keys."""
+    """A disabled or suspended upstream tracker, as saved in a JSON file. The field names are the JSON keys."""
 
     digest: str
-    """Digest of the spec, so that changing the spec unblocks the forwarder."""
+    """Hash of the upstream tracker's settings. The entry no longer applies if those settings change."""
     name: str
-    """Informational only."""
+    """The forwarder's name, which is only for people who read the file."""
     cause: str
     reason: str
     until: float | None
@@ -42,7 +42,10 @@ class BlockedForwarder(NamedTuple):
 
 
 class ForwarderStore:
-    """Saves and restores blocked forwarders. Call `load` after configuring them and before forwarding."""
+    """Saves which upstream trackers are disabled or suspended in a file, and restores that after a restart.
+
+    Call `load` after the trackers are configured and before forwarding starts.
+    """
 
     def __init__(self, dispatcher: Dispatcher, directory: Path, clock: Clock) -> None:
         self.problem = ""
@@ -55,7 +58,10 @@ class ForwarderStore:
         self._lock = asyncio.Lock()
 
     def load(self) -> int:
-        """Block the saved forwarders whose specs are unchanged, and return their number."""
+        """Disable or suspend the upstream trackers that the file lists, and return their number.
+
+        An entry is ignored if its tracker's settings have changed.
+        """
         try:
             blocks = _parse(self._path.read_bytes())
         except FileNotFoundError:
@@ -83,7 +89,7 @@ class ForwarderStore:
             await self.save()
 
     async def save(self) -> None:
-        """Write the file if anything has changed."""
+        """Write the list of disabled and suspended upstream trackers to its file, if it has changed."""
         async with self._lock:
             blocks = self._blocks()
             if blocks == self._written:
@@ -115,7 +121,10 @@ class ForwarderStore:
                 state.suspend(self._clock.monotonic() + wait, FailureCause(block.cause), block.reason)
 
     def _blocks(self) -> list[BlockedForwarder]:
-        """Return the current entries. Deadlines are rounded so that clock drift does not count as a change."""
+        """Return a file entry for each upstream tracker that is disabled or suspended now.
+
+        The end of a suspension is rounded, so that clock drift does not count as a change.
+        """
         now, wall = self._clock.monotonic(), self._clock.wall()
         return [
             BlockedForwarder(

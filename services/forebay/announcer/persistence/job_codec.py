@@ -32,9 +32,9 @@ class ClockReading(NamedTuple):
     """Simultaneous readings of the monotonic and wall clocks, for converting between them."""
 
     monotonic: float
-    """Seconds."""
+    """The monotonic clock's time in seconds."""
     wall: float
-    """Seconds since the epoch."""
+    """The wall clock's time in seconds since the epoch."""
 
     def to_stored(self, at: float) -> int:
         """Convert a monotonic time to microseconds since the epoch."""
@@ -50,11 +50,11 @@ class StoredJob(NamedTuple):
 
     job: Job
     digest: bytes
-    """Digest of its forwarder's spec when the job was stored."""
+    """Hash of the settings that the job's upstream tracker had when the job was stored."""
 
 
 def row_key(key: PendingKey) -> bytes:
-    """Return the key of a job's timetable row."""
+    """Return the key under which a job is stored in the Redis table of pending jobs."""
     info_hash, forwarder, peer_id = key
     return info_hash + peer_id + forwarder.encode()
 

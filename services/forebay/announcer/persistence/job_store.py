@@ -1,9 +1,11 @@
-"""Persists a dispatcher's jobs in Redis so that they survive a restart.
+"""Persists the announcer's forwarding jobs in Redis, so that they survive a restart.
 
-Queued, scheduled and in-flight jobs are rows of a timetable. Jobs that do not fit in the queue go to a stream.
+Each queued, scheduled or running job is a row of a job table in Redis (a `Timetable`). Jobs that do not fit in the
+in-memory queue go to a Redis stream instead.
 
-While Redis is full, new jobs stay in memory, and the stream is still drained. The rows of finished jobs are deleted. A
-job that leaves the stream gets its row anyway: without one, its entry could not be deleted safely.
+While Redis is full, new jobs are kept only in memory. Work that frees Redis memory continues: the rows of finished jobs
+are deleted, and jobs are still read out of the stream. A job that is read from the stream gets its row even then,
+because the stream entry can be deleted safely only once the row exists.
 """
 
 from __future__ import annotations
@@ -31,11 +33,15 @@ OWNER = "jobs"
 BATCH = 1000
 """Maximum changes per write. Encoding a full batch blocks the event loop for about 5 ms."""
 JOB_BYTES = 170
-"""Typical size of a stored job, with the part of its row's keys that exceeds a short one."""
+"""Estimated bytes of Redis memory per stored forwarding job, with an allowance for its long keys."""
 FLUSH_INTERVAL = 0.01
-"""Seconds between flushes. A job that starts and finishes within one interval is never written."""
+"""Seconds between writes of job changes to Redis. A job that starts and finishes between two writes is never stored."""
 IDLE_FACTOR = 2
-"""While workers wait for a flush, pause for only this multiple of the previous flush's duration."""
+"""Length of the pause between two writes to Redis, as a multiple of the previous write's duration.
+
+This pause is used while forwarding workers are waiting for their jobs to be saved. It is never longer than
+`FLUSH_INTERVAL`.
+"""
 LEASE_CHECK_INTERVAL = 1.0
 """Seconds between lease checks when there is nothing to write."""
 RETRY_DELAY = 0.5
@@ -48,12 +54,15 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 def describe_owner(owner: str) -> str:
-    """Return the name by which users know the timetable or the overflow stream."""
+    """Return the user-facing name of one of the announcer's Redis structures: its job table or its overflow stream."""
     return "pending jobs" if owner == OWNER else "overflow jobs"
 
 
 class JobStore:
-    """Acts as a dispatcher's job observer and provides its overflow. Requires a running event loop."""
+    """Persists the dispatcher's forwarding jobs in Redis, and stores there the jobs that do not fit in its queue.
+
+    It requires a running event loop.
+    """
 
     def __init__(self, dispatcher: Dispatcher, spill: Spill, clock: Clock, *, overflow: bool) -> None:
         self._dispatcher = dispatcher
@@ -69,7 +78,7 @@ class JobStore:
         self._changes = ChangeBuffer()
         self._next_flush: asyncio.Future[None] | None = None
         self._current_flush: asyncio.Future[None] | None = None
-        """Resolved when the flush in progress ends."""
+        """A future that completes when the running write of job changes to Redis ends. None between writes."""
         self._problem = LOADING
         self._loaded = False
         self._was_refused = False
@@ -116,7 +125,10 @@ class JobStore:
             await asyncio.shield(self._current_flush)
 
     async def run(self) -> NoReturn:
-        """Acquire the lease, load the stored jobs, then flush changes until cancelled."""
+        """Load the stored forwarding jobs from Redis, and then write job changes until cancelled.
+
+        First acquire the lease that gives this process exclusive use of the stored jobs.
+        """
         while True:
             try:
                 if not self._spill.available:
@@ -164,7 +176,10 @@ class JobStore:
             waiting.set_result(None)
 
     async def _load(self) -> None:
-        """Restore the stored jobs, and buffer every local job that Redis lacks."""
+        """Load the stored forwarding jobs from Redis into memory.
+
+        Jobs that are in memory but missing from Redis are added to the next write.
+        """
         self._problem = LOADING
         await self._timetable.load()
         await self._stream.load()
@@ -185,7 +200,7 @@ class JobStore:
         log.info("jobs loaded from Redis", restored=restored, spilled=len(self._stream))
 
     def _adopt(self, page: list[Row], rows: set[PendingKey]) -> int:
-        """Restore a page of jobs and delete the obsolete rows. Returns the number restored."""
+        """Restore one page of jobs read from Redis, and delete the obsolete ones. Returns the number restored."""
         times, restored = self._times(), 0
         for row in page:
             try:
@@ -212,7 +227,10 @@ class JobStore:
         return self._dispatcher.restore(job, times.monotonic)
 
     async def _flush_cycle(self) -> None:
-        """Wait for work, write the changes, and exchange jobs with the overflow stream."""
+        """Wait until there is work, then write the job changes to Redis once.
+
+        This also moves jobs between the in-memory queue and the Redis overflow stream.
+        """
         if not await self._wait_for_work():
             return
         self._current_flush, self._next_flush = self._next_flush or asyncio.get_running_loop().create_future(), None
@@ -237,7 +255,10 @@ class JobStore:
         self._was_refused = bool(problem)
 
     async def _wait_for_work(self) -> bool:
-        """Wait for work; returns False on timeout. Raises `LeaseLostError` if another process has taken over."""
+        """Wait until jobs have to be written to Redis or read back.
+
+        Returns False after `LEASE_CHECK_INTERVAL`. Raises `LeaseLostError` if another process has taken over.
+        """
         # A waiter that arrived during the last flush needs another one, even if that flush left nothing to write.
         pending = self._changes or self._stream.has_unsynced or self._next_flush
         found = bool(pending) or not (self._stream.is_empty and self._stream.usable)
@@ -251,7 +272,7 @@ class JobStore:
         return found
 
     async def _write(self) -> None:
-        """Write all buffered changes or, if Redis is full, those that let it free memory."""
+        """Write the buffered job changes to Redis. If Redis is full, write only the changes that free its memory."""
         if not self._spill.refusal(OWNER):
             with suppress(SpillFullError):
                 await self._write_changes(len(self._changes), only_freeing=False)

@@ -1,10 +1,15 @@
-"""Stores jobs that do not fit in the queue in a Redis stream, and returns them to the queue in order.
+"""Stores forwarding jobs that do not fit in the in-memory queue in a Redis stream, until there is room.
 
-- A job leaves the write buffer for the queue only if Redis holds no older one, which keeps the order.
-- An entry is deleted only once its job has a row in the timetable, so a crash can repeat a stored job but not lose it.
-- Announces wait once the write buffer is half full, since a flood creates jobs faster than they are written.
-- While Redis is full, the stream takes no jobs but is still read, because that frees memory.
-- A job whose client has stopped meanwhile is skipped, because it would announce a peer that has left.
+A job first goes to a write buffer in memory, from there to the stream, and finally back to the queue.
+
+- A job moves directly from the write buffer to the queue only if the stream has no older job. This keeps the jobs in
+  order.
+- A stream entry is deleted only after its job has been saved in the Redis job table. A crash can therefore repeat a
+  stored job, but not lose it.
+- The handling of announces pauses once the write buffer is half full, because a flood of announces creates jobs faster
+  than Redis stores them.
+- While Redis is full, no jobs are added to the stream. It is still read, because that frees memory.
+- A job is skipped if its client has left the swarm in the meantime, because it would announce a peer that is gone.
 """
 
 from __future__ import annotations
@@ -37,7 +42,10 @@ BATCH = 1000
 MAX_UNWRITTEN = 10_000
 """Maximum jobs buffered for writing. Each takes about 1000 bytes of memory."""
 REFILL = 10
-"""Read only when at least 1/`REFILL` of the queue is free, to avoid small reads."""
+"""Jobs are read back from Redis only when at least 1/`REFILL` of the in-memory queue is free.
+
+This avoids many small reads.
+"""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -49,19 +57,23 @@ class _FetchedJob(NamedTuple):
 
 
 class OverflowStream:
-    """A FIFO in three stages: a write buffer, the Redis stream, and a read buffer that feeds the queue.
+    """A FIFO queue in Redis for the forwarding jobs that do not fit in the in-memory queue.
 
-    It accepts no jobs while Redis is unavailable or full, so the dispatcher then drops or refuses them.
+    A job passes through a write buffer, a Redis stream and a read buffer, and then returns to the in-memory queue. No
+    jobs are accepted while Redis is unavailable or full. The dispatcher then drops or refuses them.
     """
 
     def __init__(self, dispatcher: Dispatcher, spill: Spill, clock: Clock, signal: Callable[[], None]) -> None:
-        """`signal` is called when there is something to write."""
+        """Create the stream. `signal` is called when there is something to write."""
         self.enabled = False
-        """Whether new jobs are accepted. Stored jobs are returned either way."""
+        """Whether jobs that do not fit in the queue may be added to the Redis stream.
+
+        Jobs that are already in the stream move back to the queue either way.
+        """
         self.usable = False
-        """Whether the lease is held and the last Redis operation succeeded."""
+        """Whether this process has the lease on the Redis stream, and the last Redis operation succeeded."""
         self.is_returning = False
-        """Whether the jobs that the dispatcher gets at this moment come from Redis."""
+        """True while jobs read from Redis are being passed to the dispatcher."""
         self.backpressure = Backpressure()
         self._dispatcher = dispatcher
         self._spill = spill
@@ -78,7 +90,7 @@ class OverflowStream:
 
     @property
     def is_open(self) -> bool:
-        """Whether it currently accepts jobs."""
+        """Whether the overflow stream currently accepts jobs."""
         has_space = len(self._unwritten) < MAX_UNWRITTEN
         return self.enabled and self.usable and has_space and self._spill.available and not self.refusal
 
@@ -89,12 +101,16 @@ class OverflowStream:
 
     @property
     def is_empty(self) -> bool:
-        """Whether all three stages are empty."""
+        """Whether the write buffer, the Redis stream and the read buffer are all empty."""
         return not (self._unwritten or self._stored or self._fetched)
 
     @property
     def has_unsynced(self) -> bool:
-        """Whether a restart would lose jobs, or return jobs that were already requeued."""
+        """Whether there are changes that the Redis stream does not reflect yet.
+
+        These are new jobs that are not written yet, which a restart would lose. They are also jobs that were moved to
+        the in-memory queue but not acknowledged yet, which a restart would repeat.
+        """
         return bool(self._unacknowledged or self._unwritten)
 
     @property
@@ -103,7 +119,10 @@ class OverflowStream:
         return self._spool.lease_holder
 
     def __len__(self) -> int:
-        """Return the number of waiting jobs that Redis has confirmed, which excludes the write buffer."""
+        """Return the number of jobs that are stored in the Redis stream and not yet back in the queue.
+
+        Jobs that are still waiting to be written to Redis are not counted.
+        """
         return self._stored + len(self._fetched)
 
     def put(self, job: Job) -> None:
@@ -123,7 +142,10 @@ class OverflowStream:
         self._index.stop(info_hash, peer_id, now)
 
     async def load(self) -> None:
-        """Acquire the stream. Like the methods below, this raises `SpillError`."""
+        """Acquire the lease on the Redis stream, and count the jobs in the stream.
+
+        Raises `SpillError` if Redis fails, as do the other methods of this class that use Redis.
+        """
         await self._spool.load()
         if self._spool.epoch != self._epoch:
             self._epoch = self._spool.epoch
@@ -134,7 +156,11 @@ class OverflowStream:
         self._count()
 
     async def exchange(self) -> None:
-        """Requeue the jobs that fit, and write new ones. Jobs requeued earlier must be in the timetable by now."""
+        """Move jobs from the Redis stream to the in-memory queue as space allows, and write new jobs to Redis.
+
+        This also acknowledges the stream entries of the jobs that an earlier call moved. Those jobs must therefore
+        already be saved in the Redis job table.
+        """
         self._index.capacity = self._dispatcher.settings.schedule_size
         await self._acknowledge()
         self._count()
@@ -156,7 +182,10 @@ class OverflowStream:
             self.backpressure.release()
 
     async def flush(self) -> None:
-        """Write the checkpoint and the buffered jobs that fit, and release the lease."""
+        """Write the buffered jobs to Redis as far as it has room, and then release the stream's lease.
+
+        The jobs that were already moved to the in-memory queue are acknowledged before the release.
+        """
         with suppress(SpillFullError):
             while self._unwritten:
                 await self._store()
@@ -170,7 +199,10 @@ class OverflowStream:
             await self._spool.checkpoint()
 
     def _requeue(self) -> None:
-        """Queue fetched jobs, and then unwritten ones if no stored job precedes them."""
+        """Move jobs read from Redis into the in-memory queue.
+
+        Then move jobs that are not written yet, if Redis has no older ones.
+        """
         now, woken = self._clock.monotonic(), False
         self.is_returning = True
         while self._fetched and self._requeue_job(self._fetched[0].job, now):
@@ -196,7 +228,7 @@ class OverflowStream:
         return self._stored > 0 and not self._fetched and queue.free_slots * REFILL >= queue.capacity
 
     async def _fetch(self) -> None:
-        """Read the next entries from the stream."""
+        """Read the next jobs from the Redis stream into the read buffer, at most as many as fit in the queue."""
         count = min(BATCH, self._dispatcher.jobs.queue.free_slots)
         entries = await self._spool.read(count)
         if not entries and (await self._spool.promote(0)).done:
@@ -232,7 +264,7 @@ class OverflowStream:
         return encode(job, spec_digest(forwarder.spec) if forwarder else NO_DIGEST, times)
 
     def _mark_stored(self, number: int) -> None:
-        """Remove the first `number` jobs from the write buffer."""
+        """Remove the first `number` jobs from the write buffer, because Redis has stored them."""
         self._count()
         for _ in range(number):
             self._unwritten.popleft()
@@ -242,9 +274,10 @@ class OverflowStream:
 
 
 class OverflowIndex:
-    """A bounded in-memory index of the newest overflow jobs and stop events, used to skip useless jobs.
+    """An in-memory index of the newest jobs in the Redis overflow stream, and of clients that have stopped.
 
-    Evicting an entry is safe: it only allows a duplicate, which is detected when it is requeued.
+    It is used to skip duplicate jobs, and the jobs of clients that have left. Its size is limited, so old entries are
+    evicted. That is safe: a duplicate job may then enter the stream, but it is detected when it returns to the queue.
     """
 
     def __init__(self, capacity: int) -> None:
@@ -263,20 +296,26 @@ class OverflowIndex:
         return True
 
     def stop(self, info_hash: bytes, peer_id: bytes, now: float) -> None:
-        """Record that a client has stopped."""
+        """Record when a client left a torrent, so that its earlier announces in Redis are not forwarded."""
         self._stops[info_hash, peer_id] = now
         if len(self._stops) > self.capacity:
             self._stops.popitem(last=False)
 
     def remove(self, job: Job) -> bool:
-        """Remove a job that has left the overflow. Returns False if its client has stopped since it was created."""
+        """Forget a job that has left the Redis overflow stream, and return whether it should still be sent.
+
+        It should not if its client left the torrent after the job was created. A `stopped` announce is still sent.
+        """
         self._jobs.pop(job.pending_key, None)
         announce = job.announce
         stopped = self._stops.get((announce.info_hash, announce.peer_id))
         return stopped is None or announce.event is Event.STOPPED or job.created > stopped
 
     def forget_jobs(self) -> None:
-        """Redis may have lost jobs, so a client's next announce must not count as a duplicate."""
+        """Forget which jobs are in the overflow stream, because Redis may have lost them.
+
+        New announces are then not mistaken for duplicates.
+        """
         self._jobs.clear()
 
     def clear(self) -> None:

@@ -53,15 +53,21 @@ class SnapshotReader:
     """Reads the intact blocks of a snapshot."""
 
     def __init__(self, disk: Disk, now: float, wall: float) -> None:
-        """`now` and `wall` are the current monotonic and Unix times."""
+        """Prepare to read the snapshot. `now` and `wall` are the current monotonic and Unix times."""
         self._disk = disk
         self._now = now
         self._wall = wall
         self.damage = ""
-        """The first damage found. Final once `swarms` is exhausted."""
+        """Description of the first damage found in the snapshot file, or "".
+
+        It is final once `swarms` has been read to its end.
+        """
 
     def swarms(self) -> Iterator[tuple[bytes, SwarmRecord]]:
-        """Yield every readable swarm, then set the file aside if it is damaged. Raises `OSError`."""
+        """Yield every readable swarm in the snapshot.
+
+        If the file is damaged, rename it afterward, so that it is not loaded again. Raises `OSError`.
+        """
         if not self._disk.exists(NAME):
             return
         file = self._disk.open(NAME)

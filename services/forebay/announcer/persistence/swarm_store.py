@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 SLICE = 0.001
 """Seconds of serialization before yielding to the event loop."""
 IDLE_FACTOR = 4
-"""Pause after each slice, as a multiple of `SLICE`."""
+"""Pause between two steps of writing a periodic snapshot, as a multiple of the step's duration (`SLICE`)."""
 BLOCK = 1 << 18
 """Approximate bytes per write."""
 
@@ -98,7 +98,10 @@ class SwarmStore:
             raise
 
     def _blocks(self) -> Iterator[bytes]:
-        """Yield each block when it is full, and empty bytes at the end of each time slice."""
+        """Serialize the swarm table, and yield it in snapshot blocks.
+
+        After `SLICE` seconds without a full block, yield empty bytes, so that the caller can let other tasks run.
+        """
         loop = asyncio.get_running_loop()
         swarms: list[bytes] = []
         size, end = 0, loop.time() + SLICE

@@ -9,7 +9,11 @@ if TYPE_CHECKING:
 
 
 class DualStackClients:
-    """The entries that a swarm would count twice. A client that seeds in either family counts as a seeder."""
+    """Counts the clients that are in both a swarm's IPv4 and IPv6 peer lists, so that each is counted once.
+
+    The counts are those of the duplicate entries. They are chosen so that a client which seeds over either IP version
+    remains a seeder in the swarm's totals.
+    """
 
     __slots__ = ("_entries", "_v4", "_v6", "leechers", "paused", "seeders")
 
@@ -17,12 +21,18 @@ class DualStackClients:
         self.seeders = self.leechers = self.paused = 0
         self._v4, self._v6 = v4, v6
         self._entries: dict[bytes, tuple[bool, bool]] = {}
-        """For each client, whether its surplus entry is a seeder and whether it is a partial seed."""
+        """For each client with both IPv4 and IPv6 entries, how its duplicate entry is counted.
+
+        The two flags say whether it counts as a seeder, and whether it counts as a partial seed.
+        """
         for client in v4.shared_clients(v6):
             self.update(client)
 
     def update(self, client: bytes) -> None:
-        """Count a client again after one of its entries was added, changed or removed."""
+        """Update the counts of clients that are listed under both IPv4 and IPv6.
+
+        Call it after a peer entry of `client` was added, changed or removed.
+        """
         if entry := self._entries.pop(client, None):
             self._count(*entry, -1)
         v4, v6 = self._v4, self._v6

@@ -15,14 +15,17 @@ TOP_COUNT = 20
 CALLS_PER_SCAN = 60
 """Maximum calls of `scan` needed to cover all swarms."""
 MIN_BATCH = 2000
-"""Minimum swarms per call; about a millisecond of work."""
+"""Minimum number of swarms that one call of `LargestSwarms.scan` examines. They take about a millisecond."""
 
 Rank = tuple[int, bytes]
-"""Peer count and info hash."""
+"""A swarm's peer count and info hash, which is the key for ranking swarms by size."""
 
 
 class LargestSwarms:
-    """A ranking that is at most about a minute old, provided that `scan` is called once per second."""
+    """Ranks the swarms by their number of peers, a batch at a time.
+
+    If `scan` is called once per second, the ranking is at most about a minute old.
+    """
 
     def __init__(self, table: SwarmTable) -> None:
         self._table = table
@@ -32,7 +35,10 @@ class LargestSwarms:
         self._batch_size = MIN_BATCH
 
     def scan(self) -> None:
-        """Examine the next batch of swarms."""
+        """Compare the peer counts of the next few swarms.
+
+        The ranking is replaced once all swarms have been compared.
+        """
         if not self._unscanned:
             self._unscanned = self._table.hashes()
             self._batch_size = max(MIN_BATCH, math.ceil(len(self._unscanned) / CALLS_PER_SCAN))

@@ -28,7 +28,7 @@ PORT = 2
 
 
 class PeerCounter:
-    """A peer count shared by many peer lists."""
+    """The total number of peers in all peer lists that share this counter."""
 
     __slots__ = ("peers",)
 
@@ -37,7 +37,11 @@ class PeerCounter:
 
 
 class PeerList:
-    """Peers with 6- or 18-byte endpoints. A client is a peer id plus its key. Times are monotonic seconds."""
+    """The peers of one torrent in one IP address family.
+
+    Each peer has an endpoint (its packed address and port, 6 or 18 bytes) and a client identity (its peer ID plus its
+    key). Times are monotonic seconds.
+    """
 
     __slots__ = (
         "_client_endpoints",
@@ -53,7 +57,7 @@ class PeerList:
     )
 
     def __init__(self, width: int, counter: PeerCounter) -> None:
-        """`width` is the length of an endpoint in bytes."""
+        """Create an empty list whose endpoints are `width` bytes long."""
         self.seeders = self.leechers = 0
         self._counter = counter
         self._width = width
@@ -76,9 +80,10 @@ class PeerList:
         return endpoint in self._indexes
 
     def find(self, endpoint: bytes, client: bytes) -> int:
-        """Return the index of a client, under this endpoint or its previous one; -1 if it is unknown.
+        """Return the index of the peer at this endpoint (address and port), or else of this client's old entry.
 
-        Peer ids are public, so the previous endpoint matches only if the address is the same or the client has a key.
+        Returns -1 if there is neither. Peer IDs are public, so anyone could claim one. An entry at another endpoint
+        therefore matches only if its IP address is the same, or if the client also sent a `key`.
         """
         index = self._indexes.get(endpoint, -1)
         if index >= 0 or (previous := self._client_endpoints.get(client)) is None:
@@ -92,16 +97,16 @@ class PeerList:
         return -1 if endpoint is None else self._indexes[endpoint]
 
     def client_at(self, endpoint: bytes) -> bytes | None:
-        """Return the client at an endpoint, if any."""
+        """Return the identity (peer ID plus key) of the client at a packed address and port, or None."""
         index = self._indexes.get(endpoint)
         return None if index is None else self._clients[index]
 
     def client(self, index: int) -> bytes:
-        """Return the client at `index`."""
+        """Return the identity (peer ID plus key) of the client at `index`."""
         return self._clients[index]
 
     def shared_clients(self, other: PeerList) -> set[bytes]:
-        """Return the clients that are also in another list."""
+        """Return the identities (peer ID plus key) of the clients that are in both this list and `other`."""
         return self._client_endpoints.keys() & other._client_endpoints.keys()
 
     def is_paused(self, index: int) -> bool:
@@ -131,10 +136,14 @@ class PeerList:
     def refresh(
         self, endpoint: bytes, client: bytes, seeder: bool, count: int, now: float, random: Random
     ) -> bytes | None:
-        """Do `put` and `compact` for a peer that has not changed. For any other, do nothing and return None.
+        """Update the last-seen time of a known, unchanged peer, and return the compact peer list to send to it.
 
-        Most announces are of this kind, and most swarms are small enough to need no random selection. A seeder then
-        gets all leechers in their stored order, whereas `compact` begins with a random one.
+        This is a fast path for the most common announce. It returns None, and changes nothing, for a new or changed
+        peer or a partial seed.
+
+        Most swarms are so small that all suitable peers fit in the response, so no random selection is needed. A seeder
+        then gets the leechers in their stored order. This differs from `compact`, whose list starts at a random
+        leecher.
         """
         index, seeders, clients = self._indexes.get(endpoint), self.seeders, self._clients
         if index is None or clients[index] != client or (index < seeders) != seeder:
@@ -159,7 +168,7 @@ class PeerList:
         return at >= 0
 
     def remove(self, index: int) -> None:
-        """Remove a peer, moving the last one into the gap."""
+        """Remove the peer at `index`. This can change the indexes of other peers, because they move to fill the gap."""
         if index < self.seeders:
             index = self._toggle_seeder(index)
         last = len(self._clients) - 1
@@ -176,7 +185,7 @@ class PeerList:
     def expire(self, before: float, limit: int, on_removed: Callable[[bytes], None] | None = None) -> bool:
         """Remove up to `limit` peers last seen before `before`. Returns True if no expired peers remain.
 
-        `on_removed` is called with the client of each.
+        `on_removed` is called for each removed peer with its identity (peer ID plus key).
         """
         if not self._seen or min(self._seen) >= before:
             return True
@@ -191,7 +200,10 @@ class PeerList:
         return len(expired) < limit
 
     def compact(self, count: int, index: int, seeder: bool, random: Random) -> bytes:
-        """Return up to `count` endpoints for the peer at `index` (-1 if not in this list). Seeders get no seeders."""
+        """Return a compact list of up to `count` random peers, to answer the peer at `index`.
+
+        `index` is -1 if that peer is not in this list. A seeder gets only leechers.
+        """
         spans = draw(self.seeders if seeder else 0, len(self._clients), index, count, random)
         packed, width = self._endpoints, self._width
         if len(spans) == 1:
@@ -200,7 +212,7 @@ class PeerList:
         return b"".join([packed[start * width : stop * width] for start, stop in spans])
 
     def peer_infos(self, count: int, index: int, seeder: bool, random: Random) -> list[PeerInfo]:
-        """Select peers like `compact`, but include their peer ids."""
+        """Return up to `count` (endpoint, peer ID) pairs to answer the peer at `index`. A seeder gets only leechers."""
         spans = draw(self.seeders if seeder else 0, len(self._clients), index, count, random)
         width = self._width
         found: list[PeerInfo] = []
@@ -245,7 +257,7 @@ class PeerList:
         return index
 
     def _move(self, index: int, endpoint: bytes, client: bytes) -> None:
-        """Change a client's endpoint."""
+        """Record that the client at `index` now announces from another address or port."""
         old = self._client_endpoints[client]
         self._pause(old, False)
         del self._indexes[old]
@@ -254,7 +266,10 @@ class PeerList:
         self._endpoints[index * self._width : (index + 1) * self._width] = endpoint
 
     def _replace_client(self, index: int, endpoint: bytes, client: bytes) -> None:
-        """Assign an endpoint to a different client; usually the same program after a restart."""
+        """Record that a different client now uses a peer's address and port.
+
+        Usually it is the same program after a restart.
+        """
         self._forget_client(self._clients[index], endpoint)
         self._clients[index] = client
         self._client_endpoints[client] = endpoint

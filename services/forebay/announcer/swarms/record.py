@@ -38,7 +38,7 @@ class SwarmRecord(NamedTuple):
     downloaded: int
     """Completed downloads."""
     families: tuple[PeerRecords, PeerRecords]
-    """IPv4 and IPv6."""
+    """The IPv4 peers and the IPv6 peers."""
 
     @property
     def peers(self) -> int:

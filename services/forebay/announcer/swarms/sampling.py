@@ -1,4 +1,4 @@
-"""Selects a random run of peers in constant time."""
+"""Selects a random contiguous range of peers from a list in constant time."""
 
 from collections.abc import Callable
 
@@ -9,10 +9,11 @@ Spans = list[tuple[int, int]]
 
 
 def draw(low: int, high: int, own: int, count: int, random: Random) -> Spans:
-    """Select up to `count` indexes from [`low`, `high`), excluding `own`, which may lie outside that range.
+    """Choose up to `count` consecutive indexes from [`low`, `high`), starting at a random position.
 
-    The range is treated as a ring, and the result is a contiguous run with a random start. Averaged over all callers,
-    every index is equally likely.
+    The choice wraps around from the end of the range to its start. It never includes `own`, the index of the peer that
+    is asking, which may lie outside the range. Averaged over all asking peers, every index is equally likely to be
+    chosen.
     """
     others = size = high - low
     if low <= own < high:

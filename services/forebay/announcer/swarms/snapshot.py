@@ -49,7 +49,10 @@ class _ClockShift(NamedTuple):
     seconds: float
 
     def apply(self, times: array[float]) -> array[float]:
-        """Convert times. Any that end up in the future, because the wall clock was set back, become `now`."""
+        """Convert an earlier process's monotonic times to this process's clock.
+
+        A time that would lie in the future, because the wall clock was set back, becomes `now`.
+        """
         now, seconds = self
         return array("d", [min(time + seconds, now) for time in times])
 

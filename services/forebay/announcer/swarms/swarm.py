@@ -36,7 +36,7 @@ class Swarm:
         self._v6: PeerList | None = None
         self._upstream: UpstreamPeerCache | None = None
         self._dual_stack: DualStackClients | None = None
-        """None until both families exist."""
+        """Counts the clients that announce over both IPv4 and IPv6. None until the swarm has a peer list for each."""
 
     def __len__(self) -> int:
         """Return the number of local endpoints."""
@@ -44,7 +44,7 @@ class Swarm:
 
     @property
     def clients(self) -> int:
-        """Number of local clients."""
+        """Number of clients that announce directly to this tracker. A dual-stack client counts once."""
         twice = self._dual_stack
         return len(self) - (twice.seeders + twice.leechers if twice else 0)
 
@@ -73,12 +73,15 @@ class Swarm:
         return -1 if peers is None else peers.find(*_peer_keys(announce))
 
     def twin_index(self, announce: Announce) -> int:
-        """Return a client's index in the list of the other family; -1 if it is not there."""
+        """Return a client's index in the peer list of the other IP address family; -1 if it is not there."""
         peers = self._v6 if len(announce.address) == V4 else self._v4
         return -1 if peers is None else peers.index_of(announce.peer_id + announce.key)
 
     def put(self, announce: Announce, now: float) -> int:
-        """Add or refresh a client, and return its index in its family's list, valid until the next change."""
+        """Add or update the announcing client, and return its index in the IPv4 or IPv6 peer list.
+
+        The index is valid until that list next changes.
+        """
         family = len(announce.address)
         peers = self._v4 if family == V4 else self._v6
         if peers is None:
@@ -102,7 +105,11 @@ class Swarm:
     def refresh(
         self, endpoint: bytes, client: bytes, seeder: bool, count: int, now: float, random: Random
     ) -> tuple[int, int, bytes] | None:
-        """Do `put`, `sizes` and `compact` for a client that has not changed. For any other, return None."""
+        """Update the last-seen time of a known, unchanged client, and return the data for its response.
+
+        The result has the seeder count, the leecher count and a compact peer list. It is None for a new or changed
+        client.
+        """
         peers = self._v4 if len(endpoint) == V4 + PORT else self._v6
         if peers is None or (packed := peers.refresh(endpoint, client, seeder, count, now, random)) is None:
             return None
@@ -135,7 +142,10 @@ class Swarm:
         self._upstream.add_upstream_peers(generation, self._is_local, now)
 
     def expire(self, before: float, limit: int, now: float) -> bool:
-        """Remove up to `limit` peers per family last seen before `before`. Returns True if none such remain."""
+        """Remove the peers that last announced before `before`, at most `limit` per IP address family.
+
+        Returns True if no expired peers remain.
+        """
         if self._upstream is not None and self._upstream.expire(now):
             self._upstream = None
         recount = self._dual_stack.update if self._dual_stack else None
@@ -143,12 +153,12 @@ class Swarm:
         return all(done)
 
     def record(self) -> SwarmRecord:
-        """Return a copy of the local peers."""
+        """Return a copy of the swarm for a snapshot, without the peers learned from upstream trackers."""
         v4, v6 = (peers.peer_records() if peers is not None else EMPTY for peers in (self._v4, self._v6))
         return SwarmRecord(self.downloaded, (v4, v6))
 
     def fill(self, record: SwarmRecord) -> None:
-        """Load a record into an empty swarm."""
+        """Load the peers and the download count from a snapshot into this empty swarm."""
         self.downloaded = record.downloaded
         for family, peer_records in zip((V4, V6), record.families, strict=True):
             if peer_records.clients:
@@ -180,7 +190,11 @@ class Swarm:
         return SwarmStats(complete, self.downloaded, incomplete, incomplete - paused)
 
     def compact(self, family: int, index: int, seeder: bool, count: int, random: Random) -> bytes:
-        """Return up to `count` compact peers of a family for the peer at `index` (-1 if it is not in that family)."""
+        """Return a compact list of up to `count` peers of one IP address family, for an announce response.
+
+        `index` is the announcing client's index in that family's peer list, or -1 if it is not in that list. Peers from
+        upstream trackers fill any places that the local peers leave.
+        """
         peers = self._v4 if family == V4 else self._v6
         packed = peers.compact(count, index, seeder, random) if peers is not None else b""
         if self._upstream is None:
@@ -191,7 +205,10 @@ class Swarm:
     def fill_up(
         self, family: int, own: bytes, client: bytes, seeder: bool, count: int, random: Random
     ) -> tuple[bytes, bytes]:
-        """Add the other family to a client's compact peers, up to `count` in all. Returns IPv4 and IPv6 peers."""
+        """Top up a compact peer list with peers of the other address family, to at most `count` in total.
+
+        `own` has the peers of the client's own family. Returns the IPv4 peers and the IPv6 peers.
+        """
         twins = self._v6 if family == V4 else self._v4
         others = b""
         if (twins is not None or self._upstream is not None) and (room := count - len(own) // (family + PORT)):
@@ -200,7 +217,10 @@ class Swarm:
         return (own, others) if family == V4 else (others, own)
 
     def peer_infos(self, family: int, index: int, seeder: bool, count: int, random: Random) -> list[PeerInfo]:
-        """Select peers like `compact`, but include their peer ids."""
+        """Return up to `count` (endpoint, peer ID) pairs of one IP address family, to answer the client at `index`.
+
+        Peers from upstream trackers fill any places that the local peers leave, and have an empty peer ID.
+        """
         peers = self._family(family)
         found = peers.peer_infos(count, index, seeder, random) if peers is not None else []
         if self._upstream is not None:
@@ -233,7 +253,7 @@ class Swarm:
         """Count a completed download once, even if the client repeats the event or sends it over both families."""
         other = self._v6 if peers is self._v4 else self._v4
         entries = (peers, self.index_of(announce)), (other, self.twin_index(announce))
-        if not any(each is not None and index >= 0 and each.is_seeder(index) for each, index in entries):
+        if not any(found is not None and index >= 0 and found.is_seeder(index) for found, index in entries):
             self.downloaded += 1
 
 

@@ -7,7 +7,7 @@ class SwarmStats(NamedTuple):
     """The counters of one swarm."""
 
     complete: int
-    """Seeders."""
+    """Number of seeders."""
     downloaded: int
     """Completed downloads."""
     incomplete: int

@@ -24,7 +24,10 @@ if TYPE_CHECKING:
 CALLS_PER_SCAN = 60
 """Calls of `expire` needed to cover all swarms, unless very many peers expire."""
 EXPIRY_BATCH = 2000
-"""Approximate maximum of peers removed per call, which blocks the event loop for about 15 ms."""
+"""Approximate limit on the expired peers that one call of `SwarmTable.expire` removes.
+
+Removing this many blocks the event loop for about 15 ms.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,9 +37,9 @@ class SwarmLimits:
     peer_age: float = 10_800.0
     """Seconds after its last announce at which a peer is removed."""
     max_peers: int = 1_000_000
-    """Limit across all swarms. A peer takes about 300 bytes."""
+    """Maximum number of peers in all swarms. A peer takes about 300 bytes."""
     max_swarms: int = 250_000
-    """A swarm takes about 1500 bytes, excluding its peers."""
+    """Maximum number of swarms. A swarm takes about 1500 bytes, excluding its peers."""
 
 
 class SwarmTable:
@@ -46,13 +49,16 @@ class SwarmTable:
         self.limits = limits
         self.random = random
         self.is_out_of_memory = False
-        """While this is set, the table is full whatever its limits."""
+        """Whether memory is low, which makes the table count as full whatever its limits."""
         self._counter = PeerCounter()
         self._swarms: dict[bytes, Swarm] = {}
         self.get: Callable[[bytes], Swarm | None] = self._swarms.get
         """Returns a torrent's swarm, or None if it is unknown."""
         self._completed: OrderedDict[bytes, int] = OrderedDict()
-        """Completed downloads of the last `max_swarms` torrents that lost their peers, oldest first."""
+        """Completed-download counts of the torrents that no longer have any peers, oldest first.
+
+        At most `max_swarms` torrents are kept.
+        """
         self._unscanned: list[bytes] = []
         self._batch_size = 0
 
@@ -72,7 +78,10 @@ class SwarmTable:
         return list(self._swarms)
 
     def recorded_hashes(self) -> list[bytes]:
-        """Return the info hashes for which `record` has data: those of all swarms, then those with only a count."""
+        """Return the info hashes to include in a snapshot.
+
+        These are the active swarms, followed by the torrents for which only a completed-download count remains.
+        """
         return [*self._swarms, *self._completed]
 
     def get_or_empty(self, info_hash: bytes) -> Swarm:
@@ -91,9 +100,10 @@ class SwarmTable:
         return SwarmRecord(self._completed[info_hash], (EMPTY, EMPTY)) if info_hash in self._completed else None
 
     def restore(self, info_hash: bytes, record: SwarmRecord, now: float) -> int:
-        """Restore a swarm without its expired peers, and return the number of peers added.
+        """Restore a swarm from a snapshot without its expired peers, and return the number of peers added.
 
-        A swarm that already exists is skipped. One that would exceed a limit keeps only its completed count.
+        Nothing is restored if the table already has the swarm. If the swarm would exceed the limit on peers or swarms,
+        only its count of completed downloads is restored.
         """
         record = record.since(now - self.limits.peer_age)
         too_many = self.peers + record.peers > self.limits.max_peers or len(self) >= self.limits.max_swarms

@@ -16,22 +16,28 @@ if TYPE_CHECKING:
     from forebay.announcer.swarms.sampling import Random
 
 LIFETIME = 3600.0
-"""Seconds. Few trackers use a longer announce interval."""
+"""Seconds after which the cache of upstream peers starts a new set and drops its oldest one.
+
+Few trackers use a longer announce interval.
+"""
 MAX_PEERS = 100
-"""Limit per generation and address family, so that upstream responses cannot exhaust memory."""
+"""Maximum peers per generation and address family, so that upstream responses cannot exhaust memory."""
 
 
 class CacheGeneration(NamedTuple):
-    """Peers and counts from one response, or accumulated over one lifetime."""
+    """Peers, seeder count and leecher count that upstream trackers have reported for a torrent.
+
+    They come from one response, or from all responses during one `LIFETIME` period.
+    """
 
     peers: bytes = b""
     """IPv4 peers, 6 bytes each."""
     peers6: bytes = b""
     """IPv6 peers, 18 bytes each."""
     complete: int = 0
-    """Seeders."""
+    """Number of seeders that upstream trackers report."""
     incomplete: int = 0
-    """Leechers."""
+    """Number of leechers that upstream trackers report."""
 
 
 EMPTY_GENERATION = CacheGeneration()
@@ -48,7 +54,7 @@ class UpstreamPeerCache:
 
     def __len__(self) -> int:
         """Return the number of peers."""
-        return sum(len(each.peers) // 6 + len(each.peers6) // 18 for each in (self._previous, self._current))
+        return sum(len(part.peers) // 6 + len(part.peers6) // 18 for part in (self._previous, self._current))
 
     @property
     def has_peers(self) -> bool:
@@ -58,12 +64,12 @@ class UpstreamPeerCache:
 
     @property
     def complete(self) -> int:
-        """Seeders."""
+        """The highest number of seeders that upstream trackers have recently reported."""
         return max(self._previous.complete, self._current.complete)
 
     @property
     def incomplete(self) -> int:
-        """Leechers."""
+        """The highest number of leechers that upstream trackers have recently reported."""
         return max(self._previous.incomplete, self._current.incomplete)
 
     def add_upstream_peers(self, generation: CacheGeneration, is_local: Callable[[bytes], bool], now: float) -> None:
@@ -85,7 +91,10 @@ class UpstreamPeerCache:
         )
 
     def expire(self, now: float) -> bool:
-        """Rotate the generations if due, and return whether the cache is empty."""
+        """Drop the cached peers that have expired, and return whether the cache is now empty.
+
+        After each `LIFETIME`, the current set of peers replaces the previous set.
+        """
         if self._rotated_at + LIFETIME <= now:
             self._previous = self._current if now < self._rotated_at + 2 * LIFETIME else EMPTY_GENERATION
             self._current, self._rotated_at = EMPTY_GENERATION, now

@@ -18,7 +18,10 @@ _MAPPED = bytes(10) + b"\xff\xff"
 """Prefix of an IPv4-mapped IPv6 address."""
 _PORT_ONE = b"\x00\x01"
 _ALL_USABLE = re.compile(rb"(?:(?!\0\0\0\0).{4}(?!\0[\0\1]).{2})*", re.DOTALL).fullmatch
-"""Fast path: matches a compact IPv4 list in which every peer is usable, which is the normal case."""
+"""Matches a compact IPv4 peer list in which every address and port is usable.
+
+That is the normal case, and such a list needs no filtering.
+"""
 _UNSPECIFIED = frozenset({bytes(_V4), bytes(_V6)})
 
 

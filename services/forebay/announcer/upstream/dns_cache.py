@@ -11,9 +11,9 @@ if TYPE_CHECKING:
     from forebay.runtime.network.happy_eyeballs import AddressInfo
 
 TTL = 10.0
-"""Seconds to cache a result."""
+"""Seconds for which the result of a DNS lookup is cached."""
 REFRESH_WAIT = 0.5
-"""Seconds to wait for a new result before the expired one is used.
+"""Seconds to wait for a repeated DNS lookup before the expired cache entry is used instead.
 
 Lookups share a few threads, so the unresponsive name servers of some trackers would otherwise delay all others.
 """
@@ -75,7 +75,10 @@ class DnsCache:
 
 
 def _numeric(host: str, port: int) -> list[AddressInfo]:
-    """Return the address of an IP literal, or nothing for a host name. Raises `socket.gaierror` if it is neither."""
+    """Return the socket addresses of `host` if it is an IP address, or an empty list if it is a host name.
+
+    Raises `socket.gaierror` if it is neither.
+    """
     try:
         host.encode("idna")
     except UnicodeError as error:

@@ -31,7 +31,10 @@ class Origin(NamedTuple):
 
 
 class HttpPool:
-    """Opens one connection per concurrent request. The caller limits concurrency and duration."""
+    """A pool of keep-alive connections to upstream HTTP trackers.
+
+    It opens one connection per concurrent request, so the caller must limit the number and duration of requests.
+    """
 
     def __init__(self, tls: ssl.SSLContext) -> None:
         self._tls = tls
@@ -144,7 +147,7 @@ class HttpConnection(asyncio.Protocol):
     """
 
     def __init__(self, on_lost: Callable[[HttpConnection], None]) -> None:
-        """`on_lost` is called with the connection once it is closed."""
+        """Create a connection. `on_lost` is called with it once it is closed."""
         self._on_lost = on_lost
         self._reader = ReplyReader()
         self._response: asyncio.Future[HttpReply] | None = None

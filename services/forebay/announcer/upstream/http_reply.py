@@ -38,7 +38,7 @@ class HttpReply(NamedTuple):
     headers: dict[str, str]
     """The relevant headers, by lowercase name."""
     body: bytes
-    """Not yet decompressed."""
+    """The response body, not yet decompressed."""
     local_address: bytes = b""
     """The packed address of our end of the connection."""
 
@@ -57,10 +57,10 @@ class ReplyReader:
         """Whether the connection can be reused. Set when the reply is complete."""
         self._unread = bytearray()
         self._searched = 0
-        """Bytes of `_unread` that are known to have no line feed."""
+        """Number of bytes at the start of `_unread` that were already searched for a line feed, without a match."""
         self._on_line = self._status_line
         self._remaining = 0
-        """Bytes of the body that precede the next line."""
+        """Number of bytes of the body, or of its current chunk, that have not been received yet."""
         self._status, self._reason = 0, ""
         self._headers: dict[str, str] = {}
         self._body = bytearray()
@@ -82,13 +82,13 @@ class ReplyReader:
         return self._reply() if self._is_complete else None
 
     def end(self) -> HttpReply:
-        """Return a reply that is delimited by the end of the connection. Raises `HttpError` if it is truncated."""
+        """Return the reply that was received before the connection closed. Raises `HttpError` if it is truncated."""
         if not self._has_head or (self._is_delimited and not self._is_complete and not self._has_whole_value()):
             raise HttpError(f"the connection was closed {'during the' if self.received else 'without a'} response")
         return self._reply()
 
     def _has_whole_value(self) -> bool:
-        """Return whether the body is usable although it is shorter than announced."""
+        """Return whether the body is a complete bencoded value, although it is shorter than its declared length."""
         try:
             decode(decompress(bytes(self._body), self._headers.get("content-encoding", ""), MAX_BODY_BYTES))
         except ValueError:

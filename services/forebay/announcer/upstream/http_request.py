@@ -13,9 +13,12 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.forwarder_spec import ForwarderSpec
 
 UNKNOWN_LEFT = 2**63 - 1
-"""Sent when the client omitted `left`: trackers require a number, and 0 would mean a seeder."""
+"""The `left` value (bytes still to download) that is forwarded if the client gave none.
+
+Trackers require a number, and 0 would mark the client as a seeder.
+"""
 MAX_HOST_LENGTH = 260
-"""Characters of a host and port. The cost of encoding an international name grows faster than its length."""
+"""Maximum characters of a host and port. The cost of encoding an international name grows faster than its length."""
 
 _PORTS = {"http": 80, "https": 443}
 _SAFE_CHARACTERS = "".join(chr(code) for code in range(0x21, 0x7F))

@@ -104,7 +104,10 @@ def _body(reply: HttpReply) -> bytes:
 
 
 def _refusal(reply: HttpReply) -> UpstreamFailure | None:
-    """Return the `failure reason` of a tracker that refuses a torrent with a 4xx status. 429 concerns all."""
+    """Return the `failure reason` of a tracker that refuses a torrent with a 4xx status.
+
+    Status 429 is excluded, because it concerns all torrents.
+    """
     if reply.status not in _CLIENT_ERRORS or reply.status == _TOO_MANY_REQUESTS:
         return None
     try:
@@ -147,7 +150,7 @@ class TrackerIds:
         self._ids: OrderedDict[_Key, bytes] = OrderedDict()
 
     def get(self, url: str, info_hash: bytes) -> bytes:
-        """Return the id to send, or empty bytes."""
+        """Return the `tracker id` that an upstream tracker last sent for a torrent, or empty bytes if none."""
         key = url, info_hash
         if key not in self._ids:
             return b""
@@ -155,7 +158,7 @@ class TrackerIds:
         return self._ids[key]
 
     def put(self, url: str, info_hash: bytes, tracker_id: bytes | None) -> None:
-        """Store an id. If the tracker sent none, the previous one is kept."""
+        """Store the `tracker id` that an upstream tracker sent for a torrent. If it sent none, keep the old one."""
         if not tracker_id:
             return
         self._ids[url, info_hash] = tracker_id

@@ -27,7 +27,10 @@ class ParsedResponse(NamedTuple):
 
 
 def parse_response(body: bytes, local_address: bytes = b"") -> ParsedResponse:
-    """Parse a response body that arrived at a packed address. Invalid input is returned as a failure."""
+    """Parse the body of an HTTP tracker's announce response. Invalid input is returned as a failure.
+
+    `local_address` is the packed IP address of our end of the connection.
+    """
     try:
         fields = decode(body)
     except BencodeError as error:
@@ -76,7 +79,7 @@ def _peers(fields: dict[bytes, Any]) -> CompactPeers:
 
 
 def _count(value: object) -> int | None:
-    """Return the value if it is a plausible peer count."""
+    """Return a tracker's peer count if it is an integer from 0 to 2**31 - 1, and otherwise None."""
     return value if isinstance(value, int) and not isinstance(value, bool) and 0 <= value < 2**31 else None
 
 

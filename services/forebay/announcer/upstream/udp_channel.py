@@ -56,7 +56,10 @@ class UdpChannel(asyncio.DatagramProtocol):
         self._socket().close()
 
     def datagram_received(self, data: bytes, addr: object) -> None:
-        """Complete the matching transaction. Other packets are ignored."""
+        """Pass a tracker's response to the waiting request with the same transaction ID.
+
+        Unexpected packets are ignored.
+        """
         if len(data) < HEAD:
             return
         action, transaction = int.from_bytes(data[:4]), int.from_bytes(data[4:HEAD])

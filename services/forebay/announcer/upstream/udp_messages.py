@@ -22,9 +22,12 @@ if TYPE_CHECKING:
     from forebay.announcer.forwarding.outcome import Outcome
 
 CONNECT, ANNOUNCE, ERROR = 0, 1, 3
-"""Actions."""
+"""The action codes of BEP 15."""
 ERRORS = ERROR, ERROR << 24
-"""opentracker sends the action of an error in little-endian order."""
+"""The action codes that mark a UDP tracker's response as an error.
+
+The second is the standard code with its bytes reversed, because opentracker sends it in little-endian order.
+"""
 HEAD = 8
 """Bytes of the action and transaction id that start every response."""
 
@@ -51,7 +54,11 @@ def connection_id(response: bytes) -> int | None:
 
 
 def announce_request(connection: int, transaction: int, spec: ForwarderSpec, announce: Announce) -> bytes:
-    """Encode an announce, followed by the path and query of the tracker's URL, and its `via`."""
+    """Encode an announce request for a UDP tracker.
+
+    After the standard fields come the path and query of the tracker's URL (BEP 41). The packet ends with the IDs of the
+    announcers that have forwarded this announce.
+    """
     left = UNKNOWN_LEFT if announce.left is None else announce.left
     return (
         _ANNOUNCE.pack(
@@ -81,7 +88,11 @@ def _address(ip: str) -> bytes:
 
 
 def _key(key: bytes) -> bytes:
-    """Reduce a client's key to a stable 32 bits: its bytes, its hexadecimal value, or its CRC-32."""
+    """Convert a client's `key` to the 4 bytes that a UDP announce has room for.
+
+    A 4-byte key is used unchanged, and an empty key becomes zeros. A hexadecimal number that fits is decoded. Any other
+    key is replaced with its CRC-32.
+    """
     if len(key) == 4 or not key:
         return key or bytes(4)
     try:

@@ -30,18 +30,18 @@ RETRANSMIT_TIMEOUT = 15.0
 """Seconds before the first retransmission. The timeout doubles each time."""
 MAX_RETRANSMISSIONS = 8
 CHANNEL_TTL = 300.0
-"""Seconds after which a channel is replaced, so that its host name is resolved again."""
+"""Seconds after which the socket to a UDP tracker is replaced, so that its host name is resolved again."""
 
 _Address = tuple[str, int]
 
 
 class _PooledChannel:
-    """A channel with its expiry time and reference count."""
+    """The socket to one UDP tracker, with its expiry time and reference count."""
 
     def __init__(self, channel: UdpChannel, has_alternatives: bool, now: float) -> None:
         self.channel = channel
         self.has_alternatives = has_alternatives
-        """Whether the host has other addresses."""
+        """Whether the tracker's host name resolved to more than one IP address."""
         self.expires = now + CHANNEL_TTL
         self.users = 0
         self.released_at = now
@@ -75,9 +75,10 @@ class UdpUpstream:
             return connection_failure(error)
 
     async def _exchange(self, channel: UdpChannel, spec: ForwarderSpec, announce: Announce) -> Outcome:
-        """Retransmit until the tracker responds.
+        """Send an announce to a UDP tracker, and retransmit it until the tracker responds or the attempts run out.
 
-        The first error may mean an expired connection id, so renew it once.
+        An error response may mean that the connection ID has expired. After the first error, the announce is therefore
+        repeated with a new connection ID.
         """
         renewed = False
         for attempt in range(MAX_RETRANSMISSIONS + 1):
@@ -138,7 +139,10 @@ class UdpUpstream:
         return channel
 
     async def _probe(self, address: AddressInfo) -> UdpChannel:
-        """Return a channel once a tracker at this address has answered. Raises `TrackerError` or `OSError`."""
+        """Open a UDP socket to an address, and return it once a tracker there has issued a connection ID.
+
+        Raises `TrackerError` or `OSError`.
+        """
         channel = await self._new_channel(address)
         try:
             for attempt in range(MAX_RETRANSMISSIONS + 1):
@@ -156,7 +160,7 @@ class UdpUpstream:
             pooled.channel.close()
 
     def _sweep(self, now: float) -> None:
-        """Close channels that have been idle for longer than their connection id is valid."""
+        """Close the sockets to UDP trackers that have been idle for more than `CONNECTION_ID_TTL` seconds."""
         for address, pooled in list(self._channels.items()):
             if not pooled.users and now - pooled.released_at > CONNECTION_ID_TTL:
                 self._close_channel(address, pooled)

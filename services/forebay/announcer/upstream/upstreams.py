@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 HIDDEN = "…"
 MIN_KEY_LENGTH = 6
-"""Shorter strings are not redacted, because they would match parts of ordinary words."""
+"""Minimum length of a string that is redacted as a passkey. Shorter ones would match parts of ordinary words."""
 _URL = re.compile(r"(\b[a-z]+://(?:[^\s/?#'\"@]*@)?)([^\s/?#'\"]+)[^\s'\"]*")
 
 

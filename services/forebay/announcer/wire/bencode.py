@@ -22,7 +22,10 @@ if TYPE_CHECKING:
 MAX_DEPTH = 32
 """Maximum nesting of lists and dictionaries. Tracker responses need four levels."""
 MAX_VALUES = 50_000
-"""Maximum number of values, which bounds the time for which a response blocks the event loop. A peer takes four."""
+"""Maximum number of bencoded values in one response from a tracker.
+
+It limits how long decoding blocks the event loop. Each peer that is listed as a dictionary counts as four values.
+"""
 
 _INTEGER = re.compile(rb"i(-?[0-9]{1,20})e")
 _LENGTH = re.compile(rb"([0-9]{1,10}):")
@@ -94,4 +97,4 @@ def encode(value: Encodable) -> bytes:
         return b"%d:%b" % (len(value), value)
     if isinstance(value, dict):
         return b"d%be" % b"".join([encode(key) + encode(value[key]) for key in sorted(value)])
-    return b"l%be" % b"".join([encode(each) for each in value])
+    return b"l%be" % b"".join([encode(item) for item in value])

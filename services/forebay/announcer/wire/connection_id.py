@@ -9,7 +9,7 @@ from hashlib import blake2s
 from hmac import compare_digest
 
 TTL = 120
-"""Default seconds for which an id is accepted. Clients use it for 60."""
+"""Default seconds for which a UDP connection ID is accepted. Clients use an ID for only 60 seconds."""
 
 _TIME = 2
 _HASH = 6
@@ -20,9 +20,9 @@ class ConnectionIds:
     """Issues and verifies connection ids. Times are monotonic seconds."""
 
     def __init__(self, secret: bytes) -> None:
-        """`secret` is 16 to 32 random bytes. Changing it invalidates all ids."""
+        """Create an issuer whose `secret` is 16 to 32 random bytes. Changing it invalidates all ids."""
         self.lifetime = TTL
-        """Seconds for which an id is accepted; less than 65,536."""
+        """Seconds for which a UDP connection ID is accepted after it was issued. It must be less than 65,536."""
         self._hash = blake2s(key=secret, digest_size=_HASH)
         self._second = 0
         self._verified: dict[bytes, bytes] = {}
@@ -33,7 +33,10 @@ class ConnectionIds:
         return (second % _TIME_MODULUS).to_bytes(_TIME) + self._sign(address, second)
 
     def verified(self, now: float) -> Mapping[bytes, bytes]:
-        """Return a live view of the ids that `is_valid` has accepted in the current second, with their addresses."""
+        """Return the connection IDs that `is_valid` has accepted in the current second, mapped to their addresses.
+
+        A caller can look an ID up here to avoid verifying it again. The mapping also shows IDs that are accepted later.
+        """
         if (second := int(now)) != self._second:
             self._second = second
             self._verified.clear()

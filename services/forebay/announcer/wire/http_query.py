@@ -15,14 +15,14 @@ from forebay.announcer.wire.addresses import packed
 MAX_SCRAPE_HASHES = 74
 """Maximum torrents per scrape. BEP 15 gives this number; BEP 48 leaves it to the tracker."""
 MAX_KEY_BYTES = 32
-"""Longer keys are truncated."""
+"""Maximum length of a client's key in bytes. Longer keys are truncated."""
 UNKNOWN_LEFT = 2**64 - 1
 """The `left` value of a client that does not know the torrent's size."""
 _EVENTS = {event.value.encode(): event for event in Event}
 _PERCENT, _EQUALS, _LINE_FEED, _RETURN = b"%=\n\r"
-"""Searching bytes for an integer is several times as fast as for other bytes."""
+"""The byte values of `%`, `=`, LF and CR. Searching for an integer is several times as fast as for other bytes."""
 _OTHER = rb"(?!(?:info_hash|peer_id|port|left|key|numwant|compact|event|forebay_via)\b)[^&]*+"
-"""A parameter that has no effect on a refresh."""
+"""Regular expression for a query parameter that the fast path for routine announces can ignore."""
 _REFRESH = re.compile(
     rb"""(?: & (?:
         info_hash= (?(1)(?!)) ([^&]*+)  # A second one does not match.
@@ -37,7 +37,11 @@ _REFRESH = re.compile(
     % _OTHER,
     re.VERBOSE,
 )
-"""Parameters in any order, each after an `&`. One matches at most one alternative, so a mismatch takes linear time."""
+"""Regular expression for the query string of a client's periodic announce, with parameters in any order.
+
+Every parameter, including the first, must follow an `&`. Each parameter can match at most one alternative of the
+expression, so even a failed match takes only linear time.
+"""
 
 
 def parameters(query: bytes) -> dict[bytes, bytes]:
@@ -119,10 +123,11 @@ def read_announce(query: bytes, address: bytes) -> Announce:
 
 
 def read_refresh(query: bytes) -> tuple[bytes, bytes, bytes, bool, int | None] | None:
-    """Parse a well-formed announce that has no event and asks for compact peers. For any other, return None.
+    """Parse the query string of a periodic announce, which has no event and asks for compact peers.
 
-    The result is what `Swarm.refresh` needs: the info hash, the packed port, the peer id with the key, whether the
-    client is a seeder, and `numwant`.
+    The result is a tuple for the fast path `Swarm.refresh`. It has the info hash, the port as two bytes, the peer ID
+    followed by the key, whether the client is a seeder, and `numwant`. Returns None for any other query, including a
+    malformed one.
     """
     if (match := _REFRESH.fullmatch(b"&" + query)) is None:
         return None
@@ -157,12 +162,19 @@ def _via(value: bytes) -> bytes:
 
 @lru_cache(4096)
 def _decoded_hash(value: bytes) -> bytes:
-    """Decode an info hash. Cached, because the same torrents are announced repeatedly."""
+    """Percent-decode an info hash and check its length.
+
+    Results are cached, because torrents are announced repeatedly.
+    """
     return check_id_length("info_hash", percent_decode(value))
 
 
 def _key(value: bytes) -> bytes:
-    """Decode a key. It only has to be stable, so one with an invalid escape is used as it is."""
+    """Percent-decode the `key` parameter of an announce, and truncate it to `MAX_KEY_BYTES`.
+
+    A key with an invalid percent-escape is used as it is. That is harmless, because a key only has to be the same in
+    each of a client's announces.
+    """
     try:
         return (percent_decode(value) if _PERCENT in value else value)[:MAX_KEY_BYTES]
     except RequestError:
@@ -175,7 +187,7 @@ def port_is_valid(port: int, event: Event) -> bool:
 
 
 def known_left(left: int | None) -> int | None:
-    """Return `left`, or None if it means "unknown"."""
+    """Return an announce's `left` (bytes still to download), or None if the value means "unknown"."""
     return None if left is None or left >= UNKNOWN_LEFT else left
 
 

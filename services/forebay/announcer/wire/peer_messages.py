@@ -20,14 +20,20 @@ _IP = b"\x0a"
 _PORT = b"\x10"
 _PEER_ID = b"\x1a"
 _FIXED_BYTES = 8
-"""Size of a peer without its address and id. With them, it stays below 128, so each length takes one byte."""
+"""Bytes of a protobuf-encoded peer, not counting its address and peer ID.
+
+The total stays below 128 bytes, so each length prefix takes one byte.
+"""
 _LENGTH = [bytes([number]) for number in range(128)]
 _DECIMAL = [b"%d" % number for number in range(256)]
 # A port is a varint of three bytes. Each has seven bits, lowest first, and all but the last have the top bit set.
 _PORT_START = [_PORT + bytes([low | 0x80]) for low in range(256)]
-"""By the port's low byte."""
+"""Lookup table for protobuf-encoding a peer's port, indexed by the port's low byte.
+
+Each item has the first two bytes of the encoded field: its tag, and the first byte of the varint.
+"""
 _PORT_END = [bytes([bits & 0x7F | 0x80, bits >> 7]) for bits in range(512)]
-"""By the port's upper nine bits."""
+"""The port field's last two varint bytes, indexed by the port's upper nine bits."""
 _EMBEDS_IPV4 = bytes(10)
 
 
@@ -52,5 +58,9 @@ def encode_peers(peer_infos: Iterable[PeerInfo]) -> bytes:
 
 
 def _ipv6_text(address: bytes) -> str:
-    """Format an address as `ipaddress` does. The C library is faster, but writes `::102:304` as `::1.2.3.4`."""
+    """Format a packed IPv6 address as the same text that the `ipaddress` module gives.
+
+    The faster `inet_ntop` is used where it gives that text. It cannot be used for every address: for example, it writes
+    `::102:304` as `::1.2.3.4`.
+    """
     return str(IPv6Address(address)) if address.startswith(_EMBEDS_IPV4) else inet_ntop(AF_INET6, address)

@@ -15,23 +15,26 @@ if TYPE_CHECKING:
     from forebay.announcer.wire.bencode import Encodable
 
     Sizes = tuple[int, int, int]
-    """A swarm's `complete`, `downloaded` and `incomplete` counts."""
+    """A swarm's numbers of seeders, completed downloads and leechers, in that order."""
 
 
 class AnnounceEncoder:
     """Encodes announce responses that share the same intervals and tracker id."""
 
     def __init__(self, interval: int, min_interval: int, tracker_id: bytes) -> None:
-        """Intervals are in seconds. An empty tracker id is omitted."""
+        """Prepare the templates. Intervals are in seconds, and an empty tracker id is omitted."""
         self._begin = b"d8:completei%de10:downloadedi%de11:external ip%d:%b10:incompletei%de" + (
             b"8:intervali%de12:min intervali%de5:peers" % (interval, min_interval)
         )
-        """A template for everything that precedes the peers."""
+        """A format string for the start of a bencoded announce response, up to its list of peers."""
         self._compact = self._begin + b"%d:%b%b"
         self._end = b"10:tracker id%be" % encode(tracker_id) if tracker_id else b"e"
 
     def compact(self, sizes: Sizes, address: bytes, peers: bytes, peers6: bytes) -> bytes:
-        """Encode a response with compact peers. `address` is the client's external IP."""
+        """Encode an announce response with peers in the compact format (BEP 23).
+
+        `address` is the client's external IP address.
+        """
         complete, downloaded, incomplete = sizes
         end = b"6:peers6%d:%b%b" % (len(peers6), peers6, self._end) if peers6 else self._end
         return self._compact % (complete, downloaded, len(address), address, incomplete, len(peers), peers, end)
@@ -57,12 +60,12 @@ def scrape_response(stats: dict[bytes, SwarmStats]) -> bytes:
     """Encode swarm statistics by info hash."""
     files = {
         info_hash: {
-            b"complete": each.complete,
-            b"downloaded": each.downloaded,
-            b"downloaders": each.downloaders,
-            b"incomplete": each.incomplete,
+            b"complete": swarm.complete,
+            b"downloaded": swarm.downloaded,
+            b"downloaders": swarm.downloaders,
+            b"incomplete": swarm.incomplete,
         }
-        for info_hash, each in stats.items()
+        for info_hash, swarm in stats.items()
     }
     return encode({b"files": files})
 

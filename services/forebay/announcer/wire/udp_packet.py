@@ -16,9 +16,9 @@ if TYPE_CHECKING:
     from forebay.announcer.swarms.swarm_stats import SwarmStats
 
 CONNECT, ANNOUNCE, SCRAPE, ERROR = range(4)
-"""Actions."""
+"""The action codes of BEP 15."""
 MAGIC = 0x41727101980.to_bytes(8)
-"""Takes the place of the connection id in a connect request."""
+"""The BEP 15 protocol constant that a connect request carries in place of a connection ID."""
 REQUEST = Struct(">8sI4s")
 """Header of every request: connection id, action and transaction id. A connect request has nothing else."""
 MIN_ANNOUNCE_BYTES = 98
@@ -26,15 +26,24 @@ MIN_ANNOUNCE_BYTES = 98
 MIN_SCRAPE_BYTES = 36
 """Size of a scrape for one torrent."""
 MAX_RESPONSE_BYTES = 1400
-"""Small enough to avoid IP fragmentation on common networks."""
+"""Maximum size of a response in bytes, small enough to avoid IP fragmentation on common networks."""
 MAX_PEERS = {4: (MAX_RESPONSE_BYTES - 20) // 6, 16: (MAX_RESPONSE_BYTES - 20) // 18}
-"""Maximum peers per response, by address length."""
+"""Maximum number of peers in a UDP announce response, by address length (4 for IPv4, 16 for IPv6)."""
 VIA_PREFIX = b"\0via"
-"""Precedes the IDs of the announcers that have forwarded an announce. To other trackers, it ends the options."""
+"""Marker in a UDP announce, followed by the IDs of the announcers that have forwarded it.
+
+Other trackers read its first byte as the end of the BEP 41 options.
+"""
 REFRESH = Struct(">8sI4s20s20s8xQ8xI4x4si2s")
-"""What a repeated announce needs: the header, info hash, peer id, left, event, key, numwant and port."""
+"""Struct that unpacks the fields needed to answer a routine repeated announce.
+
+They are the header, info hash, peer ID, left, event, key, numwant and port.
+"""
 ANNOUNCED = Struct(">I4siII")
-"""Header of an announce response: action, transaction id, interval, leechers and seeders."""
+"""The binary layout of the header of a UDP announce response.
+
+Its fields are the action, the transaction ID, the interval, and the numbers of leechers and seeders.
+"""
 NO_KEY = bytes(4)
 
 _ANNOUNCE = Struct(">16x20s20sQQQI4x4siH")
@@ -77,9 +86,10 @@ def stated_address(packet: bytes, source: bytes) -> bytes:
 
 
 def read_via(packet: bytes) -> bytes:
-    """Return the announcer IDs that follow the options of an announce.
+    """Return the IDs of the announcers that have forwarded a UDP announce, which follow its BEP 41 options.
 
-    Raises `RequestError` for truncated options. They are unused, but they suggest that the rest is malformed too.
+    Raises `RequestError` if the options are truncated. Their content is not used, but truncation suggests that the rest
+    of the packet is malformed too.
     """
     at = MIN_ANNOUNCE_BYTES
     while at < len(packet) and packet[at] != _END_OF_OPTIONS:
@@ -112,7 +122,7 @@ def announce_response(transaction: bytes, interval: int, complete: int, incomple
 
 def scrape_response(transaction: bytes, stats: Iterable[SwarmStats]) -> bytes:
     """Encode swarm statistics in the order of the request."""
-    bodies = [_SCRAPED.pack(each.complete, min(each.downloaded, _MAX_COUNT), each.incomplete) for each in stats]
+    bodies = [_SCRAPED.pack(one.complete, min(one.downloaded, _MAX_COUNT), one.incomplete) for one in stats]
     return b"\0\0\0\2" + transaction + b"".join(bodies)
 
 
