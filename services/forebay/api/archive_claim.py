@@ -1,4 +1,7 @@
-"""How an archive's claim on a queue is recognized. Spark workers import this, so it must load no resource model."""
+"""Defines the owner name under which an archive job claims a queue for its exclusive use.
+
+Spark workers import this module, so it must not import any resource model.
+"""
 
 CLAIM_PREFIX = "archive "
-"""The start of the claim's owner name."""
+"""The prefix of the owner name under which an archive job claims a queue."""

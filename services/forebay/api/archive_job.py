@@ -15,23 +15,33 @@ if TYPE_CHECKING:
 LabelValues = TypeVar("LabelValues", bound=tuple[str, ...])
 FIRST_RESTART_DELAY, MAX_RESTART_DELAY = timedelta(seconds=10), timedelta(minutes=5)
 STEADY_UPTIME = timedelta(minutes=10)
-"""Uptime after which the restart delay starts over."""
+"""Time for which an archive job must run before its restart back-off is reset."""
 
 
 def restart_delay(failures: int) -> timedelta:
-    """Return the time to wait after this many runs in a row have ended before `STEADY_UPTIME`."""
+    """Return the back-off before an archive job is restarted.
+
+    `failures` is the number of consecutive runs that were shorter than `STEADY_UPTIME`.
+    """
     return min(FIRST_RESTART_DELAY * (1 << min(max(failures - 1, 0), 10)), MAX_RESTART_DELAY)
 
 
 def store_arguments(spec: CompactionSpec, addresses: Mapping[str, str]) -> list[str]:
-    """Return the `--store` options, given the address of each Store by name. An older image takes no names."""
+    """Return an archive job's `--store` options.
+
+    `addresses` has each Store's address by name. The form `NAME=ADDRESS` is used only for continuous or Delta archives,
+    because older job images do not accept it.
+    """
     is_named = spec.is_continuous or (spec.archive is not None and spec.archive.table_format is TableFormat.DELTA)
     values = (f"{name}={addresses[name]}" if is_named else addresses[name] for name in spec.archived_queues)
     return [word for value in values for word in ("--store", value)]
 
 
 def archive_arguments(spec: CompactionSpec) -> list[str]:
-    """Return the options that follow from `spec.archive`. Unset fields add none, so that older images keep working."""
+    """Convert a Compaction's `spec.archive` to the command-line options of the archive job.
+
+    An unset field adds no option, so that older job images, which may not know it, keep working.
+    """
     archive = spec.archive
     if archive is None:
         return []
@@ -60,7 +70,7 @@ def _inline(descriptor_set: str) -> str:
 
 
 def protobuf_options(bodies: ProtobufBodies | None) -> dict[str, str]:
-    """Return the options that give a job the type of its bodies."""
+    """Return the command-line options that tell a Spark job the protobuf type of the message bodies."""
     if bodies is None:
         return {}
     options = {"--descriptor-set": _inline(bodies.descriptor_set), "--message": bodies.message}
@@ -70,7 +80,7 @@ def protobuf_options(bodies: ProtobufBodies | None) -> dict[str, str]:
 
 
 def one_line(schema: str | None) -> str | None:
-    """Join the lines of a schema, for use as an argument."""
+    """Join the lines of a table schema, so that it can be passed as a command-line argument."""
     return schema and " ".join(filter(None, map(str.strip, schema.split("\n"))))
 
 
@@ -85,7 +95,10 @@ _FORMATS: dict[Kind, Callable[[Any], object]] = {
 def archive_metrics(
     prefix: str, labels: Sequence[str], archives: Mapping[LabelValues, ArchiveProgress]
 ) -> Iterator["Metric"]:
-    """Yield the metrics of archive jobs, which are keyed by their values of `labels`."""
+    """Yield the Prometheus metrics of archive jobs.
+
+    `archives` maps each job's label values, in the order of `labels`, to its progress.
+    """
     from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 
     by_queue = (*labels, "store", "queue")

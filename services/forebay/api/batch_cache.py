@@ -1,4 +1,7 @@
-"""Saves work when nearly the same resources are processed again, as they are at each change of a configuration."""
+"""A cache that reuses the results for resources that have not changed since the previous batch.
+
+Each configuration change processes nearly the same resources again.
+"""
 
 import marshal
 from collections.abc import Callable, Hashable, Iterable
@@ -9,19 +12,23 @@ R = TypeVar("R")
 
 
 class BatchCache(Generic[T, R]):
-    """Maps a pure function over batches of values, and remembers the results of the last batch only.
+    """Applies a pure function to a batch of values, and reuses the results of the previous batch.
 
-    Values with the same `key` share a result, which callers must not modify. The default suits immutable objects.
+    Values with the same `key` share one result, which callers must not modify. The default key is the object's `id`,
+    which suits immutable objects.
     """
 
     def __init__(self, compute: Callable[[T], R], key: Callable[[T], Hashable] = id) -> None:
         self._compute = compute
         self._key = key
         self._known: dict[Hashable, tuple[T, R]] = {}
-        """The value is kept too, so that no other object can get its `id`."""
+        """The previous batch's inputs and results, by cache key.
+
+        The input is kept alive so that Python cannot give its `id`, which may be the key, to another object.
+        """
 
     def map(self, values: Iterable[T]) -> list[R]:
-        """Return the result for each value. Thread-safe."""
+        """Return the computed result for each value, reusing the results of the previous call. Thread-safe."""
         known, current, results = self._known, {}, []
         for value in values:
             key = self._key(value)

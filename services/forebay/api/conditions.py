@@ -1,6 +1,7 @@
-"""Conditions on a resource's spec, each of which is both evaluated here and written as CEL for an admission policy.
+"""Tests on a resource's spec, such as "this field is set", from which the warning rules are built.
 
-Fields are named as in manifests, relative to the spec; `a.b` refers to a nested field.
+Each test can be evaluated in Python, and can be written as a CEL expression for Kubernetes' admission policy. Fields
+are named as in manifests, relative to the spec; `a.b` refers to a nested field.
 """
 
 import json
@@ -17,18 +18,18 @@ LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 SPEC = "variables.spec"
 APPLIED = "variables.applied"
 OWNED = "variables.owned"
-"""The variables of the policy: the spec, the text of `LAST_APPLIED`, and the fields of each server-side apply."""
+"""The admission policy's CEL variable that lists the spec fields which were set by server-side apply."""
 
 
 class Condition(Protocol):
-    """A statement about a resource."""
+    """A test on a resource's spec, which can be evaluated in Python or written as a CEL expression."""
 
     def holds(self, resource: Resource) -> bool:
-        """Return whether it is true."""
+        """Return whether the condition is true for a resource."""
 
     @property
     def cel(self) -> str:
-        """The same as an expression."""
+        """The condition as a CEL expression."""
 
 
 @dataclass(frozen=True)
@@ -38,12 +39,12 @@ class Has:
     field: str
 
     def holds(self, resource: Resource) -> bool:
-        """See `Condition`."""
+        """Return whether the condition is true for a resource."""
         return _value(resource, self.field) is not None
 
     @property
     def cel(self) -> str:
-        """See `Condition`."""
+        """The condition as a CEL expression."""
         parts = self.field.split(".")
         return " && ".join(f"has({'.'.join([SPEC, *parts[: depth + 1]])})" for depth in range(len(parts)))
 
@@ -56,12 +57,12 @@ class Equals:
     value: str | int | bool
 
     def holds(self, resource: Resource) -> bool:
-        """See `Condition`."""
+        """Return whether the condition is true for a resource."""
         return bool(_value(resource, self.field) == self.value)
 
     @property
     def cel(self) -> str:
-        """See `Condition`."""
+        """The condition as a CEL expression."""
         return f"{Has(self.field).cel} && {SPEC}.{self.field} == {json.dumps(self.value)}"
 
 
@@ -73,47 +74,48 @@ class Matches:
     pattern: str
 
     def holds(self, resource: Resource) -> bool:
-        """See `Condition`."""
+        """Return whether the condition is true for a resource."""
         text = _value(resource, self.field)
         return text is not None and re.search(self.pattern, text) is not None
 
     @property
     def cel(self) -> str:
-        """See `Condition`."""
+        """The condition as a CEL expression."""
         return f"{Has(self.field).cel} && {SPEC}.{self.field}.matches({json.dumps(self.pattern)})"
 
 
 @dataclass(frozen=True)
 class Lists:
-    """A list has one of `items`, or any item if none is given."""
+    """A condition that holds if a list field contains one of `items`. Without `items`, any non-empty list does."""
 
     field: str
     items: tuple[str, ...] = ()
 
     def holds(self, resource: Resource) -> bool:
-        """See `Condition`."""
-        return any(not self.items or each in self.items for each in _value(resource, self.field) or ())
+        """Return whether the condition is true for a resource."""
+        return any(not self.items or item in self.items for item in _value(resource, self.field) or ())
 
     @property
     def cel(self) -> str:
-        """See `Condition`."""
+        """The condition as a CEL expression."""
         test = f"item in {json.dumps(self.items)}" if self.items else "true"
         return f"{Has(self.field).cel} && {SPEC}.{self.field}.exists(item, {test})"
 
 
 @dataclass(frozen=True)
 class Unchosen:
-    """A field has its default, and the author has not stated that.
+    """A condition that holds if a field has its default value, and the manifest did not set it explicitly.
 
-    The API server fills in defaults, after which only the record of an apply tells which fields were stated. Helm 3
-    and `kubectl create` leave no record. The policy is then silent, because stating the field could not end a warning.
+    The API server fills in defaults. After that, only the record that an apply leaves on the object shows which fields
+    the author set. Helm 3 and `kubectl create` leave no such record. The admission policy gives no warning then,
+    because the author could not silence it by setting the field.
     """
 
     field: str
     default: str | int | bool
 
     def holds(self, resource: Resource) -> bool:
-        """See `Condition`."""
+        """Return whether the condition is true for a resource."""
         if _value(resource, self.field) not in (None, self.default):
             return False
         if resource.metadata.generation:  # It comes from a cluster.
@@ -124,7 +126,7 @@ class Unchosen:
 
     @property
     def cel(self) -> str:
-        """See `Condition`."""
+        """The condition as a CEL expression."""
         is_default = AnyOf(Not(Has(self.field)), Equals(self.field, self.default))
         keys = [json.dumps(f"f:{part}") for part in self.field.split(".")]
         steps = (f"{key} in fields{''.join(f'[{outer}]' for outer in keys[:depth])}" for depth, key in enumerate(keys))
@@ -144,13 +146,13 @@ class AllOf:
         self._parts = parts
 
     def holds(self, resource: Resource) -> bool:
-        """See `Condition`."""
-        return all(each.holds(resource) for each in self._parts)
+        """Return whether the condition is true for a resource."""
+        return all(part.holds(resource) for part in self._parts)
 
     @property
     def cel(self) -> str:
-        """See `Condition`."""
-        return " && ".join(each.cel for each in self._parts)
+        """The condition as a CEL expression."""
+        return " && ".join(part.cel for part in self._parts)
 
 
 class AnyOf:
@@ -160,35 +162,40 @@ class AnyOf:
         self._parts = parts
 
     def holds(self, resource: Resource) -> bool:
-        """See `Condition`."""
-        return any(each.holds(resource) for each in self._parts)
+        """Return whether the condition is true for a resource."""
+        return any(part.holds(resource) for part in self._parts)
 
     @property
     def cel(self) -> str:
-        """See `Condition`."""
-        return f"({' || '.join(each.cel for each in self._parts)})"
+        """The condition as a CEL expression."""
+        return f"({' || '.join(part.cel for part in self._parts)})"
 
 
 class Not:
-    """None of several conditions holds."""
+    """A condition that is true if all of the given conditions are false."""
 
     def __init__(self, *parts: Condition) -> None:
         self._any = AnyOf(*parts)
 
     def holds(self, resource: Resource) -> bool:
-        """See `Condition`."""
+        """Return whether the condition is true for a resource."""
         return not self._any.holds(resource)
 
     @property
     def cel(self) -> str:
-        """See `Condition`."""
+        """The condition as a CEL expression."""
         return f"!{self._any.cel}"
 
 
 def with_server_side_record(body: dict[str, Any]) -> dict[str, Any]:
-    """Return an object of a cluster with the fields of its server-side applies in `LAST_APPLIED`, for `Unchosen`."""
+    """Return a cluster object with the fields set by server-side apply added to its last-applied annotation.
+
+    `Unchosen` reads that annotation to learn which fields the author set.
+    """
     metadata = body["metadata"]
-    applies = (each.get("fieldsV1", {}) for each in metadata.get("managedFields", ()) if each["operation"] == "Apply")
+    applies = (
+        entry.get("fieldsV1", {}) for entry in metadata.get("managedFields", ()) if entry["operation"] == "Apply"
+    )
     owned = [fields["f:spec"] for fields in applies if "f:spec" in fields]
     if not owned:
         return body

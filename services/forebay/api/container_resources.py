@@ -18,7 +18,10 @@ def parse_quantity(quantity: str) -> float:
 
 
 def with_overrides(defaults: dict[str, Any], own: ContainerResources | None) -> dict[str, Any]:
-    """Return a container's `resources`. A default gives way if a request would otherwise exceed its limit."""
+    """Return a container's requests and limits: the defaults, overridden by the values in `own`.
+
+    If a request would then exceed its limit, both are set to the value from `own`.
+    """
     if own is None:
         return defaults
     merged = {part: dict(defaults.get(part) or {}) for part in ("requests", "limits")}

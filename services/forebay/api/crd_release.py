@@ -1,6 +1,6 @@
-"""The sentence that ends the description of each CRD's schema, and names its release.
+"""Writes and reads the sentence at the end of each CRD's description that names the Forebay release.
 
-Every account may read the descriptions, which is not so for the CRDs themselves.
+The release is kept in the description because every account may read that, but not the CRD objects themselves.
 """
 
 import re
@@ -9,12 +9,15 @@ _SENTENCE = re.compile(r"This schema is from Forebay (\d+(?:\.\d+)*)")
 
 
 def release_sentence(version: str) -> str:
-    """Return the sentence for a release."""
+    """Return the sentence that records the Forebay version at the end of a CRD's description."""
     return f"This schema is from Forebay {version}."
 
 
 def is_older(description: str, version: str) -> bool:
-    """Return whether a description is from a release before `version`. Those before 0.10.0 lack the sentence."""
+    """Return whether a CRD's description comes from a Forebay release before `version`.
+
+    A description that names no release counts as older, because releases before 0.10.0 named none.
+    """
     return _numbers(description) < _numbers(release_sentence(version))
 
 

@@ -64,7 +64,10 @@ def merge_defaults(defaults: Mapping[str, Any], given: Mapping[str, Any]) -> dic
 
 
 def check_pattern_names(field: str, items: Sequence[str], patterns: Mapping[str, Sequence[str]]) -> Iterator[Violation]:
-    """Yield a violation for each `$NAME` that is undefined, or that negates a list which has negations itself."""
+    """Yield a violation for each invalid `$NAME` reference to one of an Outfeed's newsgroup pattern lists.
+
+    The list must exist. The reference may have the prefix `!` or `@` only if no pattern in the list has one.
+    """
     for position, item in enumerate(items):
         match = _PATTERN_REFERENCE.fullmatch(item)
         if match is None:
@@ -81,7 +84,10 @@ def check_pattern_names(field: str, items: Sequence[str], patterns: Mapping[str,
 
 
 def expand_patterns(items: Sequence[str], patterns: Mapping[str, Sequence[str]]) -> Iterator[str]:
-    """Yield the items with each `$NAME` replaced by its patterns. A prefix on the name is applied to each."""
+    """Yield the items, with each `$NAME` replaced by the newsgroup patterns of that named list.
+
+    A prefix such as `!` before `$NAME` is put before each of those patterns.
+    """
     for item in items:
         match = _PATTERN_REFERENCE.fullmatch(item)
         if match is None or match[2] not in patterns:

@@ -12,7 +12,10 @@ VERSION = "v1alpha1"
 
 
 class Parent(NamedTuple):
-    """The resource that another one belongs to. A field is empty if the reference does not give it."""
+    """Identifies the service or job target that a resource belongs to.
+
+    A field is empty if the resource's spec does not state it.
+    """
 
     kind: str
     namespace: str
@@ -21,7 +24,7 @@ class Parent(NamedTuple):
 
 @dataclass(frozen=True)
 class ResourceKind:
-    """The names of a kind, and its relations to the others."""
+    """Describes one of Forebay's resource kinds: its names, and how it refers to other kinds."""
 
     name: str
     short_name: str
@@ -30,36 +33,39 @@ class ResourceKind:
     uses_spill: bool = False
     """Whether it has `spec.spillRef`."""
     parent: str = ""
-    """For a kind that is part of a service's configuration: the kind of that service."""
+    """The kind of the service that this kind configures, such as `Store` for a StoreQueue, or empty."""
     has_target: bool = False
-    """Whether it runs jobs on the resource in `spec.targetRef`."""
+    """Whether resources of this kind run jobs on another resource, which their `spec.targetRef` names."""
     job_label: str = ""
-    """The label `app.kubernetes.io/name` of its jobs."""
+    """The value of the label `app.kubernetes.io/name` on the jobs that resources of this kind run."""
 
     @property
     def singular(self) -> str:
-        """Its name in lower case."""
+        """The kind's name in lower case, such as `store`."""
         return self.name.lower()
 
     @property
     def plural(self) -> str:
-        """Its name in API paths and roles."""
+        """The kind's plural name in lower case, as used in Kubernetes API paths and RBAC roles."""
         return f"{self.singular[:-1]}ies" if self.singular.endswith("y") else f"{self.singular}s"
 
     @property
     def qualified_plural(self) -> str:
-        """The name of its CRD, such as `stores.forebay.dev`."""
+        """The name of the kind's CRD, such as `stores.forebay.dev`."""
         return f"{self.plural}.{GROUP}"
 
     @property
     def parent_field(self) -> str:
-        """The spec field that names its service or target; empty if it has neither."""
+        """The spec field with which a resource of this kind refers to its service or job target, or empty for none."""
         if self.has_target:
             return "targetRef"
         return parent_field(self.parent) if self.parent else ""
 
     def parent_of(self, spec: Mapping[str, Any]) -> Parent:
-        """Return the service or target that a spec refers to. The spec may be invalid."""
+        """Return the resource that a spec refers to, such as a StoreQueue's Store or a Compaction's target.
+
+        This also works for an invalid spec.
+        """
         reference = spec.get(self.parent_field)
         if not isinstance(reference, Mapping):
             reference = {}
@@ -68,7 +74,7 @@ class ResourceKind:
 
 
 def parent_field(service_kind: str) -> str:
-    """Return the spec field by which children refer to a service, such as `storeRef`."""
+    """Return the spec field with which other resources refer to a service of this kind, such as `storeRef`."""
     return f"{service_kind.lower()}Ref"
 
 
@@ -97,8 +103,11 @@ RESOURCE_KINDS = {
 """All kinds by name, parents before their children."""
 SERVICE_KINDS = {name: kind for name, kind in RESOURCE_KINDS.items() if kind.is_service}
 CHILD_KINDS = {name: kind for name, kind in RESOURCE_KINDS.items() if kind.parent}
-"""The kinds that are part of a service's configuration, and are reconciled with it."""
+"""The kinds, such as StoreQueue, that configure a part of a service and are reconciled with that service."""
 SERVER_OWNERS = {kind.singular: name for name, kind in SERVICE_KINDS.items()} | {"valkey": "Spill"}
-"""The kind that owns a server's objects, by their label `app.kubernetes.io/name`."""
+"""Maps the label `app.kubernetes.io/name` of a server's Kubernetes objects to the kind that owns them.
+
+For example, objects labeled `valkey` belong to a Spill.
+"""
 JOB_OWNERS = {kind.job_label: name for name, kind in RESOURCE_KINDS.items() if kind.job_label}
-"""The same for the objects of a job."""
+"""Maps the label `app.kubernetes.io/name` of a job's Kubernetes objects to the resource kind that owns them."""

@@ -1,7 +1,7 @@
-"""Reads the values of a resource as Kubernetes does, where their literal reading is invalid.
+"""Accepts manifest values that are invalid as plain YAML, but that Kubernetes would accept.
 
-Helm writes an unset value as null and a million as `1e+06`, and kubectl takes `y` for true. The literal reading comes
-first, because `1e3` and `y` are also valid names.
+For example, Helm writes an unset value as null and a million as `1e+06`, and kubectl takes `y` for true. A value is
+reinterpreted only if it is invalid as written, because `1e3` and `y` are also valid names.
 """
 
 import re
@@ -23,7 +23,10 @@ _NAMESPACE = ("metadata", "namespace")
 
 
 def adopt_kubectl_forms(document: Document) -> None:
-    """Replace or remove, in place, each invalid value that Kubernetes reads in another way."""
+    """Convert a manifest's invalid values, in place, to what Kubernetes would make of them.
+
+    For example, `1e+06` becomes a number, and a null field is removed.
+    """
     if not isinstance(document.value, dict) or str(document.value.get("kind")) not in KINDS:
         return
     readings = {path: _other_reading(text) for path, text in document.unquoted.items()}
@@ -57,12 +60,15 @@ def _unset_fields(value: object, path: Path = ()) -> list[Path]:
 
 
 def _invalid_fields(manifest: dict[str, Any]) -> set[Path]:
-    """Return the paths of the invalid fields, except for unknown ones: a mistyped name is an error with any value."""
+    """Return the paths of a manifest's fields that have invalid values.
+
+    Unknown fields are left out, because a mistyped field name remains an error whatever its value is.
+    """
     model = KINDS[manifest["kind"]]
     try:
         model.model_validate(manifest, by_name=False)
     except ValidationError as error:
-        return {each.path for each in violations(error, model)} - set(unknown_fields(error))
+        return {violation.path for violation in violations(error, model)} - set(unknown_fields(error))
     return set()
 
 

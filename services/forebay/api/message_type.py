@@ -1,4 +1,7 @@
-"""Loads the protobuf type of a table's bodies from a descriptor set. The operator validates one with this module."""
+"""Loads the protobuf type of archived message bodies from a descriptor set.
+
+The operator also uses this module to validate descriptor sets.
+"""
 
 import base64
 import codecs
@@ -17,9 +20,12 @@ from forebay.util.spark_options import INLINE_PREFIX  # noqa: F401 (forebay-spar
 
 MAX_DESCRIPTOR_SET_BYTES = 16 << 20
 MAX_TYPE_BYTES = 512 << 10
-"""Limit of the files that one message needs, without their comments. A table's log holds them."""
+"""Maximum size of the descriptors of a protobuf message type and its imports, without comments.
+
+The size is limited because the descriptors are stored in the Delta table's log.
+"""
 MAX_INLINE_LENGTH = 120_000
-"""Limit of a descriptor set in base64, which must fit one argument of a process."""
+"""Maximum length of a base64-encoded protobuf descriptor set. It must fit into one command-line argument."""
 
 _WELL_KNOWN = {
     f"google/protobuf/{name}.proto": f"google.protobuf.{name}_pb2"
@@ -53,7 +59,7 @@ def load_message_type(descriptor_set: bytes, name: str) -> MessageType:
     name = name.strip().removeprefix(".")
     owner = next((file for outer, file in owners.items() if f"{name}.".startswith(f"{outer}.")), None)
     if owner is None:
-        similar = [each for each in owners if each.lower().endswith(name.rpartition(".")[2].lower())]
+        similar = [candidate for candidate in owners if candidate.lower().endswith(name.rpartition(".")[2].lower())]
         choices = ", ".join((similar or list(reversed(owners)))[:5])
         raise ValueError(f"the descriptor set has no message {name!r}; use a full name, such as {choices}")
     data = FileDescriptorSet(file=_with_imports(files, owner)).SerializeToString(deterministic=True)
@@ -76,7 +82,10 @@ def _parse(data: bytes) -> FileDescriptorSet:
 
 
 def _with_imports(files: dict[str, FileDescriptorProto], first: str) -> list[FileDescriptorProto]:
-    """Return a file after all that it imports. Comments are dropped, so that they make no new version."""
+    """Return the descriptor of the .proto file `first` and those of its imports, with the imports first.
+
+    Comments are removed, so that editing a comment does not create a new version of the schema.
+    """
     ordered: dict[str, FileDescriptorProto] = {}
     pending = [first]
     while pending:
@@ -85,7 +94,7 @@ def _with_imports(files: dict[str, FileDescriptorProto], first: str) -> list[Fil
             if name not in _WELL_KNOWN:
                 raise ValueError(f"the descriptor set lacks the import {name!r}; {_REMEDY}")
             files[name] = FileDescriptorProto.FromString(import_module(_WELL_KNOWN[name]).DESCRIPTOR.serialized_pb)
-        missing = next((each for each in files[name].dependency if each not in ordered), None)
+        missing = next((imported for imported in files[name].dependency if imported not in ordered), None)
         if missing in pending:
             raise ValueError(f"{missing!r} imports itself; {_REMEDY}")
         if missing is None:
@@ -112,7 +121,10 @@ def _descriptor(files: bytes, name: str) -> Descriptor:
 
 
 def _check_shapes(first: Descriptor) -> None:
-    """Raise `TypeError` or `UnicodeError` for the damage that the runtime accepts, and its readers do not expect."""
+    """Check a protobuf type for corrupt descriptors that the protobuf library loads without complaint.
+
+    Examples are a malformed map, or an altered standard type. Raises `TypeError` or `UnicodeError`.
+    """
     pending = [first]
     seen = {first.full_name}
     while pending:
@@ -121,22 +133,22 @@ def _check_shapes(first: Descriptor) -> None:
             original = import_module(_WELL_KNOWN[message.file.name]).DESCRIPTOR.message_types_by_name.get(message.name)
             if original and _shape(original) != _shape(message):
                 raise TypeError(f"{message.full_name} differs from the standard")
-        for each in message.fields:
-            if (inner := each.message_type) is None:
+        for member in message.fields:
+            if (inner := member.message_type) is None:
                 continue
             if inner.GetOptions().map_entry and (
-                [part.name for part in inner.fields] != ["key", "value"] or not is_repeated(each)
+                [part.name for part in inner.fields] != ["key", "value"] or not is_repeated(member)
             ):
-                raise TypeError(f"{each.full_name} is not a valid map")
+                raise TypeError(f"{member.full_name} is not a valid map")
             if inner.full_name not in seen:
                 seen.add(inner.full_name)
                 pending.append(inner)
 
 
 def _shape(message: Descriptor) -> list[tuple[str, int, bool]]:
-    return [(each.name, each.type, is_repeated(each)) for each in message.fields]
+    return [(member.name, member.type, is_repeated(member)) for member in message.fields]
 
 
 def is_repeated(field: Any) -> bool:
-    """Return whether a field is a list or a map, in any version of the runtime."""
+    """Return whether a protobuf field is a list or a map. It works with old and new protobuf libraries."""
     return bool(field.is_repeated if hasattr(field, "is_repeated") else field.label == field.LABEL_REPEATED)

@@ -14,7 +14,10 @@ MAX_LIST_LENGTH = 1000
 Items = Annotated[tuple[T, ...], Field(max_length=MAX_LIST_LENGTH)]
 """An immutable list with a default length limit."""
 NO_CRD_DEFAULT = object()
-"""Annotates a field that Kubernetes must not fill in, because the operator needs to know whether it was given."""
+"""Marks a field whose default is left out of the CRD, so that Kubernetes does not fill it in.
+
+The operator can then tell whether the user set the field.
+"""
 
 
 class Model(BaseModel):
@@ -34,11 +37,14 @@ class Model(BaseModel):
         defer_build=True,  # A service uses few of the models, and the others would take several megabytes.
     )
     inherits: ClassVar[bool] = False
-    """Whether unset fields are inherited. If so, the CRD has no defaults for them, and rules ignore them."""
+    """Whether the model's unset fields take their values from another resource.
+
+    If so, the CRD gives those fields no defaults, and the validation rules ignore them.
+    """
     rules: ClassVar[tuple[Rule, ...]] = ()
     """Constraints between fields."""
     transitions: ClassVar[tuple[Transition, ...]] = ()
-    """Constraints that only Kubernetes enforces: those on updates, and `ClusterRule`s."""
+    """Validation rules that only Kubernetes enforces: restrictions on updates, and each `ClusterRule`."""
 
     def given(self) -> dict[str, Any]:
         """Return the explicitly set fields as JSON-compatible data, without defaults."""

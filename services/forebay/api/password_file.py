@@ -16,7 +16,7 @@ MAX_ARGON2_LANES = 8
 
 _DIGIT = "[A-Za-z0-9+/]"
 _KEPT = f"{_DIGIT}{{24}}"
-"""The first 144 bits of a SHA-512 digest."""
+"""Regular expression for the first 144 bits of a SHA-512 digest, which `shorten_hashes` keeps."""
 _REST = f"{_DIGIT}{{62}}=="
 _BASE64 = f"(?:{_DIGIT}{{4}}){{3,32}}(?:{_DIGIT}{{2,3}}={{0,2}})?"
 _SHA512 = re.compile(rf"\$(?:6|7\$([1-9][0-9]{{0,8}}))\$({_BASE64})\$({_KEPT}(?:{_REST})?)")
@@ -25,12 +25,12 @@ _LONG_DIGEST = re.compile(rf"(:\$(?:6|7\$[0-9]+)\${_BASE64}\${_KEPT}){_REST}")
 
 
 class PasswordFile(NamedTuple):
-    """The valid entries of a file, and its errors."""
+    """A parsed Mosquitto password file: the users' password hashes, and the errors of invalid lines."""
 
     hashes: dict[str, str]
-    """By user name. Of a repeated name, the last line counts."""
+    """The password hashes by user name. If a name appears on several lines, the last one is used."""
     problems: list[tuple[int, str]]
-    """With their line numbers."""
+    """The line number and the problem of each invalid line."""
 
 
 def parse_password_file(text: str) -> PasswordFile:
@@ -47,12 +47,12 @@ def parse_password_file(text: str) -> PasswordFile:
 
 
 def listed_names(text: str) -> set[str]:
-    """Return the names in a file, without the cost of checking their hashes."""
+    """Return the user names in a password file. It does not validate the hashes, which saves time."""
     return {name for _, name, _ in _entries(text)}
 
 
 def _entries(text: str) -> Iterator[tuple[int, str, str]]:
-    """Yield the number, name and hash of each line that is neither blank nor a comment."""
+    """Yield (line number, user name, hash) for each line of a password file, except blanks and comments."""
     lines = text.replace("\r\n", "\n").replace("\r", "\n").split("\n")
     for number, raw in enumerate(lines, 1):
         line = raw.removeprefix("\ufeff").strip()
@@ -76,7 +76,10 @@ def _hash_problem(hashed: str) -> str:
 
 
 def shorten_hashes(text: str) -> str:
-    """Return an equivalent file with truncated SHA-512 digests, which compresses to less than half the size."""
+    """Return a password file with each SHA-512 digest truncated.
+
+    It accepts the same passwords, and compresses to less than half the size.
+    """
     return _LONG_DIGEST.sub(r"\1", text)
 
 

@@ -38,7 +38,7 @@ def parse_duration(text: str) -> timedelta:
 
 
 def format_duration(value: timedelta) -> str:
-    """Format a non-negative duration in its shortest form, truncated to milliseconds."""
+    """Format a non-negative duration with the largest possible units, such as `1m30s`, truncated to milliseconds."""
     rest = value // _MILLISECOND
     parts = []
     for unit, milliseconds in _DURATION_UNITS.items():

@@ -1,7 +1,8 @@
-"""The settings of a queue: one row each, for a StoreQueue's field, a client's argument and the Store's attribute.
+"""The table of queue settings, and conversions between the forms in which a setting can be given.
 
-Each source yields only the `Settings` that it states. Those of several sources can therefore be merged, before
-`complete` derives the ones that depend on others.
+A setting can be a field of a StoreQueue, an argument in a client's queue declaration, or an attribute inside the Store.
+Each conversion returns only the settings that were given explicitly, so that those from several sources can be merged.
+`complete` then adds the defaults that depend on other settings.
 """
 
 from collections.abc import Iterable, Mapping
@@ -32,35 +33,41 @@ TOPIC_EXCHANGE = "amq.topic"
 """The exchange of messages that name none."""
 
 Settings = dict[str, Any]
-"""Values by `QueueSetting.attribute`."""
+"""The values of queue settings, by `QueueSetting.attribute`."""
 
 
 @dataclass(frozen=True)
 class QueueSetting:
-    """One setting, with its names."""
+    """One queue setting, with its name in the Store, in a manifest and in a client's declaration."""
 
     attribute: str
-    """Of the Store's `QueueSpec`."""
+    """The name of the attribute in the Store's `QueueSpec`."""
     field: str
-    """The path in a StoreQueue's spec."""
+    """The dotted path of the field that holds this setting in a StoreQueue's spec."""
     argument: str
-    """Of a declaration; empty if there is none."""
+    """The name of the argument in a client's queue declaration; empty if there is none."""
     value: SettingValue
     effect: str = ""
-    """Describes the argument in the manual."""
+    """The manual's description of what this queue argument does."""
     difference: str = ""
-    """How the field differs from the argument."""
+    """The manual's note on how the StoreQueue field behaves differently from the client's queue argument."""
     immutable: bool = False
     moves_messages: bool = False
-    """Whether it forwards or drops messages without a client."""
+    """Whether this setting makes the Store forward or drop messages on its own, without a client's request."""
     policy: Literal["", "limit", "default"] = ""
-    """If a policy can set it: whether the lowest value applies, or the queue's own before the policy's."""
+    """How a policy's value combines with the queue's own value for this setting.
+
+    With `limit`, the lower one applies. With `default`, the queue's own applies. It is empty if policies cannot set it.
+    """
     needs_upgraded_pods: bool = False
-    """Whether a pod before 0.6.0 would ignore it, and so break its promise after a failover."""
+    """Whether the setting is refused while a replica runs a release before 0.6.0.
+
+    Such a replica would ignore the setting if it became the primary.
+    """
 
     @property
     def policy_key(self) -> str:
-        """Its name in the definition of a RabbitMQ policy."""
+        """The setting's key in a RabbitMQ policy definition: its queue argument without the prefix `x-`."""
         return self.argument.removeprefix("x-")
 
 
@@ -229,7 +236,10 @@ NEEDING_UPGRADED_PODS = tuple(setting for setting in SETTINGS if setting.needs_u
 
 
 def from_arguments(arguments: Mapping[str, Any]) -> Settings:
-    """Read a declaration. As in RabbitMQ, unknown arguments have no effect. Raises `ArgumentError`."""
+    """Return the queue settings in the arguments of a client's queue declaration.
+
+    As in RabbitMQ, unknown arguments have no effect. Raises `ArgumentError`.
+    """
     settings = {
         setting.attribute: setting.value.from_argument(name, arguments[name])
         for name, setting in BY_ARGUMENT.items()
@@ -244,7 +254,10 @@ def from_arguments(arguments: Mapping[str, Any]) -> Settings:
 
 
 def from_fields(spec: object, wanted: Iterable[QueueSetting] = SETTINGS) -> Settings:
-    """Read a `StoreQueueSpec`, or the `POLICY_SETTINGS` of a `StorePolicySpec`."""
+    """Return the queue settings in a `StoreQueueSpec` or a `StorePolicySpec`.
+
+    For a policy, pass `POLICY_SETTINGS` as `wanted`.
+    """
     settings = {}
     for setting in wanted:
         value = spec
@@ -259,7 +272,7 @@ def from_fields(spec: object, wanted: Iterable[QueueSetting] = SETTINGS) -> Sett
 
 
 def to_fields(settings: Settings) -> dict[str, Any]:
-    """Return settings as the spec of a manifest."""
+    """Convert queue settings to the fields of a manifest's `spec`."""
     spec: dict[str, Any] = {}
     for setting in SETTINGS:
         value = settings.get(setting.attribute)
@@ -272,17 +285,23 @@ def to_fields(settings: Settings) -> dict[str, Any]:
 
 def to_definition(settings: Settings) -> dict[str, Any]:
     """Return settings as the definition of a RabbitMQ policy."""
-    stated = (each for each in POLICY_SETTINGS if each.attribute in settings)
-    return {each.policy_key: each.value.to_argument(settings[each.attribute]) for each in stated}
+    stated = (setting for setting in POLICY_SETTINGS if setting.attribute in settings)
+    return {setting.policy_key: setting.value.to_argument(settings[setting.attribute]) for setting in stated}
 
 
 def describe_older_pods(pods: Iterable[str]) -> str:
-    """Return why a setting of `NEEDING_UPGRADED_PODS` is refused, to follow the setting's name."""
+    """Return the error text for a queue setting that replicas of an older release would ignore.
+
+    The caller puts the setting's name before it.
+    """
     return f"would be ignored after a failover to {' or '.join(pods)}, whose release is older: upgrade every pod first"
 
 
 def complete(stated: Settings) -> Settings:
-    """Add the defaults that depend on other settings, so that equivalent queues have equal settings."""
+    """Return queue settings with the defaults added that depend on other settings.
+
+    Two queues that behave the same then have equal settings.
+    """
     settings = dict(stated)
     if settings.get("dead_letter_exchange") is None:
         settings.pop("dead_letter_key", None)

@@ -1,4 +1,4 @@
-"""The run ID of a Compaction's replay, by which the job knows what it has published before."""
+"""Derives a stable ID for a Compaction's replay job, so that a rerun knows what it has already published."""
 
 import json
 from hashlib import sha256
@@ -6,11 +6,14 @@ from hashlib import sha256
 from forebay.api.v1alpha1.compaction import Compaction
 
 ONCE_PREFIX = "once:"
-"""A replay whose ID starts with this is complete for good once it has succeeded."""
+"""The prefix of a replay's run ID which tells the job not to repeat that replay after it has succeeded."""
 
 
 def lasting_run_id(compaction: Compaction) -> str:
-    """Return an ID that depends only on the Compaction's name, its messages and their destination."""
+    """Return a replay's run ID, which stays the same for as long as the replay would do the same work.
+
+    It depends only on the Compaction's name, the options that select the messages, and their destination.
+    """
     metadata, replay = compaction.metadata, compaction.spec.replay
     assert replay is not None  # noqa: S101 guaranteed by validation
     identity = [

@@ -25,7 +25,7 @@ class Rule(Protocol):
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
 
 
 class Transition(Protocol):
@@ -33,11 +33,11 @@ class Transition(Protocol):
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
 
     @property
     def problem(self) -> Problem:
-        """The error for a forbidden update."""
+        """Return the field name and the error message for an update that violates this rule."""
 
 
 @dataclass(frozen=True)
@@ -48,7 +48,7 @@ class ExactlyOne:
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"Exactly one of {join_names(self.fields, 'and')} must be set."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -61,11 +61,11 @@ class ExactlyOne:
 
     @property
     def missing(self) -> Problem:
-        """The error for when no field is set."""
+        """The validation error for an object that sets none of the fields."""
         return self.fields[0], f"is required; set one of {join_names(self.fields, 'or')}"
 
     def excess(self, extra: str, first: str) -> Problem:
-        """Return the error for a field that is set in addition to `first`."""
+        """Return the validation error for the field `extra`, which must not be set because `first` already is."""
         return extra, f"cannot be set together with {first}; remove one of them"
 
 
@@ -77,7 +77,7 @@ class AtLeastOne:
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"At least one of {join_names(self.fields, 'and')} must be set."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -87,19 +87,19 @@ class AtLeastOne:
 
     @property
     def problem(self) -> Problem:
-        """The error for a violation."""
+        """The validation error to report when this rule is violated."""
         return ExactlyOne(self.fields).missing
 
 
 @dataclass(frozen=True)
 class AtMostOne:
-    """Two optional fields exclude each other."""
+    """A validation rule that two optional fields must not both be set."""
 
     fields: tuple[str, str]
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"At most one of {join_names(self.fields, 'and')} may be set."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -109,7 +109,7 @@ class AtMostOne:
 
     @property
     def problem(self) -> Problem:
-        """The error for a violation."""
+        """The validation error to report when this rule is violated."""
         return ExactlyOne(self.fields).excess(self.fields[1], self.fields[0])
 
 
@@ -122,7 +122,7 @@ class NotAbove:
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"`{self.low}` must not exceed `{self.high}`."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -133,30 +133,30 @@ class NotAbove:
 
     @property
     def problem(self) -> Problem:
-        """The error for a violation."""
+        """The validation error to report when this rule is violated."""
         return self.low, f"must not exceed {self.high}; lower it or raise {self.high}"
 
 
 @dataclass(frozen=True)
 class NotAboveReplicas:
-    """A number must not exceed that of the replicas: the primary and its `mirrors`."""
+    """A validation rule that a field must not exceed the number of replicas, which is `mirrors` plus one."""
 
     field: str
     mirrors: str
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"`{self.field}` must not exceed `{self.mirrors}` + 1."
 
     def problems(self, value: Any) -> Iterator[Problem]:
-        """Yield an error if there are too few replicas."""
+        """Yield an error if the field's value is greater than the number of replicas."""
         if get_field(value, self.field) > get_field(value, self.mirrors) + 1:
             yield self.problem
 
     @property
     def problem(self) -> Problem:
-        """The error for a violation."""
+        """The validation error to report when this rule is violated."""
         return self.field, f"must not exceed {self.mirrors} + 1; lower it or raise {self.mirrors}"
 
 
@@ -171,7 +171,7 @@ class NotEqual:
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         condition = f" if {join_names(self.when, 'or')} is set" if self.when else ""
         return f"`{self.field}` must differ from `{self.other}`{condition}."
 
@@ -184,7 +184,7 @@ class NotEqual:
 
     @property
     def problem(self) -> Problem:
-        """The error for a violation."""
+        """The validation error to report when this rule is violated."""
         return self.field, f"must differ from {self.other}; change one of them"
 
 
@@ -196,7 +196,7 @@ class HasPositivePattern:
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"`{self.field}` must contain at least one pattern without a `!` or `@` prefix."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -207,7 +207,7 @@ class HasPositivePattern:
 
     @property
     def problem(self) -> Problem:
-        """The error for a violation."""
+        """The validation error to report when this rule is violated."""
         return self.field, "has only exclusions and matches nothing; start with '*' or another positive pattern"
 
 
@@ -220,7 +220,7 @@ class Distinct:
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         items = f"two items with the same `{self.key}`" if self.key else "duplicates"
         return f"`{self.field}` must not contain {items}."
 
@@ -234,16 +234,16 @@ class Distinct:
 
 @dataclass(frozen=True)
 class DeterminedBy:
-    """Certain values of `other` require a specific value of `field`."""
+    """A validation rule that the field `field` must have a given value when the field `other` has another."""
 
     field: str
     other: str
     pairs: tuple[tuple[str, str], ...]
-    """Pairs of a value of `other` and the value that it requires."""
+    """The required combinations. Each pair is (value of the field `other`, value that `field` must then have)."""
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         cases = ", ".join(f"`{required}` for `{value}`" for value, required in self.pairs)
         return f"`{self.field}` is determined by `{self.other}`: {cases}."
 
@@ -268,7 +268,7 @@ class AllowedWhen:
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"`{self.field}` is only allowed when `{self.other}` is {join_names(self.values, 'or')}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -278,25 +278,25 @@ class AllowedWhen:
 
     @property
     def problem(self) -> Problem:
-        """The error for a violation."""
+        """The validation error to report when this rule is violated."""
         return self.field, f"is only allowed when {self.other} is {join_names(self.values, 'or')}; remove it"
 
 
 @dataclass(frozen=True)
 class ConflictsWith:
-    """A field cannot have certain values while another field is set."""
+    """A validation rule that the field `field` must not have one of `values` while the field `other` is set."""
 
     field: str
     values: tuple[str, ...]
     other: str
     reason: str
-    """Explanation that follows "because" in the message."""
+    """The reason for the rule, which follows the word "because" in its error message."""
     unless: tuple[str, ...] = ()
-    """Fields of which any one, if set, lifts the restriction."""
+    """Further fields that make the conflicting combination valid, if any one of them is set."""
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"`{self.field}` {self._restriction}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -307,7 +307,7 @@ class ConflictsWith:
 
     @property
     def problem(self) -> Problem:
-        """The error for a violation."""
+        """The validation error to report when this rule is violated."""
         return self.field, f"{self._restriction}; {'add one of these' if self.unless else 'remove one of them'}"
 
     @property
@@ -326,7 +326,7 @@ class RequiredWhen:
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"`{self.field}` is required when `{self.other}` is {join_names(self.values, 'or')}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -336,7 +336,7 @@ class RequiredWhen:
 
     @property
     def problem(self) -> Problem:
-        """The error for a violation."""
+        """The validation error to report when this rule is violated."""
         return (
             self.field,
             f"is required when {self.other} is {join_names(self.values, 'or')}; set it or change {self.other}",
@@ -345,7 +345,7 @@ class RequiredWhen:
 
 @dataclass(frozen=True)
 class MatchesUnless:
-    """A text field must match a pattern, unless another field is set."""
+    """A validation rule: the text in `field` must match `pattern`, unless the field `other` is set."""
 
     field: str
     pattern: str
@@ -354,31 +354,34 @@ class MatchesUnless:
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"Unless `{self.other}` is set, `{self.field}` must be {self.expected}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
-        """Yield an error if the pattern applies and does not match."""
+        """Yield an error if the field does not match the pattern, unless the field `other` is set."""
         text = get_field(value, self.field)
         if text is not None and get_field(value, self.other) is None and not re.fullmatch(self.pattern, text):
             yield self.problem
 
     @property
     def problem(self) -> Problem:
-        """The error for a violation."""
+        """The validation error to report when this rule is violated."""
         return self.field, f"must be {self.expected}; correct it or set {self.other}"
 
 
 @dataclass(frozen=True)
 class RequiresFlag:
-    """A flag may only be true while another is. Both have defaults."""
+    """A validation rule that the flag `field` may be true only if the flag `other` is true too.
+
+    Both fields must have default values.
+    """
 
     field: str
     other: str
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"`{self.field}` requires `{self.other}`."
 
     def problems(self, value: Any) -> Iterator[Problem]:
@@ -388,33 +391,33 @@ class RequiresFlag:
 
     @property
     def problem(self) -> Problem:
-        """The error for a violation."""
+        """The validation error to report when this rule is violated."""
         return self.field, f"cannot be true while {self.other} is false; change one of them"
 
 
 @dataclass(frozen=True)
 class RequiresDefault:
-    """An optional field may only be set while another has its default."""
+    """A validation rule that the field `field` may be set only while the field `other` has its default value."""
 
     field: str
     other: str
     default: int | str
     reason: str
-    """Explanation that follows "because" in the message."""
+    """The reason for the rule, which follows the word "because" in its error message."""
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"`{self.field}` requires `{self.other}` to be `{self.default}`, because {self.reason}."
 
     def problems(self, value: Any) -> Iterator[Problem]:
-        """Yield an error if the field is set and the other has another value."""
+        """Yield an error if `field` is set although `other` differs from its default value."""
         if get_field(value, self.field) is not None and get_field(value, self.other) != self.default:
             yield self.problem
 
     @property
     def problem(self) -> Problem:
-        """The error for a violation."""
+        """The validation error to report when this rule is violated."""
         return self.field, f"requires {self.other} to be {self.default}, because {self.reason}; remove one of them"
 
 
@@ -424,16 +427,16 @@ class Immutable:
 
     field: str
     reason: str
-    """Explanation that follows "because" in the message."""
+    """The reason for the rule, which follows the word "because" in its error message."""
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"`{self.field}` is immutable because {self.reason}."
 
     @property
     def problem(self) -> Problem:
-        """The error for a forbidden update."""
+        """Return the field name and the error message for an update that changes the field."""
         return self.field, f"is immutable because {self.reason}; revert it or create a new resource"
 
 
@@ -443,16 +446,16 @@ class SetOnce:
 
     field: str
     reason: str
-    """Explanation that follows "because" in the message."""
+    """The reason for the rule, which follows the word "because" in its error message."""
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"`{self.field}` can be added later, but not changed or removed, because {self.reason}."
 
     @property
     def problem(self) -> Problem:
-        """The error for a forbidden update."""
+        """Return the field name and the error message for an update that changes or removes the field."""
         problem = f"cannot be changed or removed once set, because {self.reason}"
         return self.field, f"{problem}; revert it or create a new resource"
 
@@ -463,16 +466,16 @@ class FixedPresence:
 
     field: str
     reason: str
-    """Explanation that follows "because" in the message."""
+    """The reason for the rule, which follows the word "because" in its error message."""
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"`{self.field}` cannot be added or removed because {self.reason}."
 
     @property
     def problem(self) -> Problem:
-        """The error for a forbidden update."""
+        """Return the field name and the error message for an update that adds or removes the field."""
         problem = f"cannot be added or removed because {self.reason}; revert it or create a new resource"
         return self.field, problem
 
@@ -483,36 +486,39 @@ class StaysPositive:
 
     field: str
     reason: str
-    """Explanation that follows "because" in the message."""
+    """The reason for the rule, which follows the word "because" in its error message."""
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"`{self.field}` cannot be reduced to 0 because {self.reason}."
 
     @property
     def problem(self) -> Problem:
-        """The error for a forbidden update."""
+        """Return the field name and the error message for an update that reduces the field to 0."""
         return self.field, f"cannot be reduced to 0 because {self.reason}; use 1 or more, or create a new resource"
 
 
 @dataclass(frozen=True)
 class ClusterRule:
-    """A constraint without which pods cannot run. Like a transition rule, only Kubernetes enforces it."""
+    """A validation rule for settings with which a resource's pods could not run.
+
+    Only Kubernetes enforces it, through the CRD.
+    """
 
     expression: str
-    """CEL that is true for a valid object."""
+    """The CEL expression that Kubernetes evaluates. It is true if the object is valid."""
     field: str
     message: str
 
     @property
     def text(self) -> str:
-        """Description for the reference page."""
+        """The sentence that describes this validation rule in the resource reference."""
         return f"in a cluster, `{self.field}` {self.message}."
 
     @property
     def problem(self) -> Problem:
-        """The error for a violation."""
+        """The validation error to report when this rule is violated."""
         return self.field, self.message
 
 
@@ -529,7 +535,10 @@ def _attribute_names(field: str) -> tuple[str, ...]:
 
 
 def join_names(fields: Iterable[str], conjunction: str) -> str:
-    """Join names into a phrase such as "`a`, `b` and `c`". With "or" they are not put in backticks."""
+    """Join field names into a phrase for a message, such as "`a`, `b` and `c`".
+
+    With the conjunction "or", the names get no backticks.
+    """
     *others, last = (f"`{field}`" if conjunction != "or" else field for field in fields)
     return f"{', '.join(others)} {conjunction} {last}" if others else last
 
@@ -540,6 +549,9 @@ def find_problems(rules: Iterable[Rule], value: Any) -> list[Problem]:
 
 
 def error_context(problems: list[Problem]) -> dict[str, Any]:
-    """Return the context of a pydantic error that carries the problems, so that they can be reported by field."""
+    """Pack (field, message) pairs into the context dict of a pydantic error.
+
+    Each message can later be reported for its own field.
+    """
     text = "; ".join(f"{field} {what}" for field, what in problems)
     return {"text": text, "problems": problems}

@@ -1,4 +1,4 @@
-"""Writes manifests as YAML that every parser reads alike."""
+"""Writes manifests as YAML, and quotes the strings that some parsers would read as another type."""
 
 import re
 from collections.abc import Iterable, Mapping
@@ -14,7 +14,10 @@ class _Dumper(yaml.SafeDumper):
 
 
 def _represent_text(dumper: _Dumper, text: str) -> yaml.ScalarNode:
-    """Write the content of a file as a block, in which people can edit its lines."""
+    """Write a string that ends in a newline as a YAML literal block (`|`).
+
+    Such a string is the content of a file, and a block keeps its lines easy to edit.
+    """
     return dumper.represent_scalar("tag:yaml.org,2002:str", text, "|" if text.endswith("\n") else None)
 
 

@@ -1,11 +1,15 @@
-"""Decides when the threshold of `compact-spill` asks for a run, for the operator and for `forebay up`.
+"""Decides when a `compact-spill` job should run to compress the backlogs in a Spill (Redis).
 
-- A run is wanted when one backlog has `threshold.size` to pack, or when the Spill is filling and a worthwhile part of
-  its memory can be packed. A backlog with its own limit on memory is judged against that limit in the same way.
-- A durable subscription of that size asks only for packing. It must not make a run apply an Outfeed's limits sooner.
-- A run may leave entries as they are, because they do not shrink or the job may not pack them. After a run that has
-  succeeded, the same data therefore starts no other: there must be as much new data as a run is worth.
-- What that run has saved counts as new data, since waiting senders can use the room before anyone sees it free.
+The operator and `forebay up` both use these rules:
+
+- A run starts when one backlog has `threshold.size` bytes to compress.
+- A run also starts when the Spill is filling up, and a worthwhile part of it can be compressed. The same holds for a
+  backlog that nears its own memory limit.
+- If a durable subscription reaches the threshold, the run only compresses. It must not drop an Outfeed's entries any
+  sooner.
+- A run can leave entries uncompressed, because they do not shrink or it may not compress them. So that they do not
+  start one run after another, a successful run is repeated only after enough new data has arrived.
+- The memory that a run has freed counts as new data, because waiting senders can refill it before the next measurement.
 """
 
 from collections.abc import Mapping
@@ -15,46 +19,58 @@ from forebay.util.spill_usage import WORTHWHILE_SHARE, SpillUsage
 
 
 def has_missed_a_service(figures: Mapping[str, Any]) -> bool:
-    """Return whether a run has left backlogs only because their service was not running, as during a restart."""
+    """Return whether a compaction run skipped a backlog because the service that owns it was not running.
+
+    That happens while the service restarts, for example. `figures` holds the run's statistics.
+    """
     return bool(figures.get("skipped", {}).get("no-running-service"))
 
 
 class SpillWatch:
-    """Follows a Spill from the start of one run of a Compaction to the next."""
+    """Tracks a Spill's memory usage between compaction runs, to decide whether the next run is worthwhile."""
 
     def __init__(self) -> None:
         self._usage = SpillUsage()
         self._lowest: SpillUsage | None = None
-        """The lowest value of each figure since the last run started; None if there was none, or it failed."""
+        """The lowest memory usage figures of the Spill since the last compaction run started.
+
+        New data is measured against them. None if there was no run, or it failed.
+        """
 
     def observe(self, usage: SpillUsage) -> None:
-        """Record the present usage."""
+        """Record the Spill's current memory usage."""
         self._usage = usage
         # Services that cannot be reached report nothing, which does not mean that the Spill is empty.
         if self._lowest and any(usage):
             self._lowest = SpillUsage(*map(min, self._lowest, usage))
 
     def run_started(self) -> None:
-        """Record that a run deals with the present data."""
+        """Note that a compaction run has started. Later growth is measured from the Spill's current memory usage."""
         self._lowest = self._usage
 
     def run_failed(self) -> None:
-        """Let the same data start another run."""
+        """Clear the usage baseline after a failed compaction run, so that the same data can trigger another run."""
         self._lowest = None
 
     def has_new_entries(self, size: int) -> bool:
-        """Return whether `size` bytes that a run could pack may have arrived since the last run."""
+        """Return whether the Spill may have gained `size` bytes of compressible data since the last compaction."""
         growth = self._growth()
         return growth is None or growth.packable_bytes + growth.saved_bytes >= size
 
     def needs_packing(self, size: int | None) -> bool:
-        """Return whether a run that only packs is wanted, given `threshold.size`."""
+        """Return whether a compaction should run that only compresses backlogs, and drops no entries.
+
+        `size` is the Compaction's `threshold.size`.
+        """
         is_reached = size is not None and self._usage.subscription_bytes >= size and self.has_new_entries(size)
         return is_reached or self.needs_room
 
     @property
     def needs_room(self) -> bool:
-        """Whether the Spill or a limited backlog is filling, and a run is expected to free a worthwhile part of it."""
+        """Whether the Spill is filling up, and a compaction run would probably free a worthwhile part of it.
+
+        It is also true if the same holds for a backlog that has its own memory limit.
+        """
         usage, growth = self._usage, self._growth()
         if growth is None:
             return usage.is_worth_packing or usage.pressing_limit_bytes > 0

@@ -1,4 +1,4 @@
-"""Checks the names and virtual hosts of a Store's queues, exchanges and users against each other."""
+"""Checks a Store's queues, exchanges and users for conflicting names and invalid virtual hosts."""
 
 from collections.abc import Iterator, Sequence
 
@@ -17,7 +17,7 @@ from forebay.util.qualified_names import DEFAULT_HOST
 
 Child = StoreQueue | StoreExchange | StoreUser | StorePolicy
 TEAM_SUFFIX = ".forebay-team"
-"""Ends the names under which the operator configures the resources of other namespaces."""
+"""The suffix that the operator adds to the name of a Store's resource that comes from another namespace."""
 NAME_FIELDS = {
     "StoreQueue": "queueName",
     "StoreExchange": "exchangeName",
@@ -27,15 +27,18 @@ NAME_FIELDS = {
 
 
 def name_violations(resources: Sequence[Resource]) -> dict[tuple[str, str, str], list[Violation]]:
-    """Return the names that are used twice and the unknown virtual hosts, by the identity of their resource."""
+    """Return the errors for duplicate queue, exchange and user names, and for unknown virtual hosts.
+
+    They are keyed by the kind, namespace and name of the resource that has the error.
+    """
     hosts = {
-        each.identity: {DEFAULT_HOST, *(host.name for host in each.spec.virtual_hosts)}
-        for each in resources
-        if type(each) is Store
+        resource.identity: {DEFAULT_HOST, *(host.name for host in resource.spec.virtual_hosts)}
+        for resource in resources
+        if type(resource) is Store
     }
     owners: dict[object, str] = {}
     found: dict[tuple[str, str, str], list[Violation]] = {}
-    for child in (each for each in resources if isinstance(each, Child | StoreImport)):
+    for child in (resource for resource in resources if isinstance(resource, Child | StoreImport)):
         store = "Store", child.metadata.namespace, child.spec.store_ref.name
         violations = found[child.identity] = [
             Violation(path, f"Store {store[2]} has no virtual host {host!r}; add it to its spec.virtualHosts")
@@ -49,7 +52,7 @@ def name_violations(resources: Sequence[Resource]) -> dict[tuple[str, str, str],
         if (owner := owners.setdefault((store, child.kind, name), child.metadata.name)) != child.metadata.name:
             problem = f"{name!r} is already used by {child.kind} {owner}; choose another name"
             violations.append(Violation(("spec", NAME_FIELDS[child.kind]), problem))
-    for job in (each for each in resources if type(each) is Compaction):
+    for job in (resource for resource in resources if type(resource) is Compaction):
         found[job.identity] = _namespace_violations(job, "targetRef")
     return found
 
@@ -61,7 +64,10 @@ def _namespace_violations(resource: Resource, field: str) -> list[Violation]:
 
 
 def foreign_namespace(resource: Resource | None) -> str:
-    """Return the namespace of a resource's Store if it is not its own, and otherwise an empty string."""
+    """Return the namespace of the Store that a resource refers to, if that is another namespace.
+
+    Otherwise, return an empty string.
+    """
     if isinstance(resource, Child) and resource.spec.store_ref.namespace != resource.metadata.namespace:
         return resource.spec.store_ref.namespace or ""
     if type(resource) is Compaction and resource.target_namespace != resource.metadata.namespace:
@@ -78,5 +84,9 @@ def _virtual_hosts(child: Child | StoreImport) -> Iterator[tuple[Path, str]]:
 
 
 def team_of(name: str) -> str:
-    """Return the namespace that a resource of a Store's configuration comes from; empty for the Store's own."""
+    """Return the namespace that a resource of a Store, such as a StoreQueue, comes from.
+
+    A resource from another namespace has that namespace encoded in `name`. The result is empty for a resource in the
+    Store's own namespace.
+    """
     return name.removesuffix(TEAM_SUFFIX).rpartition(".")[2] if name.endswith(TEAM_SUFFIX) else ""

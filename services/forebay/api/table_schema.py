@@ -21,21 +21,24 @@ MESSAGE_COLUMNS = (
     "incarnation",
     "body_error",
 )
-"""The columns that every table has."""
+"""Names of the built-in columns of every archive table. A user's schema cannot reuse them."""
 MAX_SCHEMA_LENGTH = 16_384
 MAX_DEPTH = 16
 MIN_MESSAGE_DEPTH, MAX_MESSAGE_DEPTH = 4, MAX_DEPTH // 2
-"""Range of the depth beyond which protobuf messages are JSON text. A repeated message takes two levels of a type."""
+"""The allowed range of `messageDepth`. Protobuf messages nested deeper than that setting are stored as JSON text."""
 MAX_PRECISION = 38
 MAX_PATH_STEPS = 16
 EPOCH_UNITS = {"DAYS": 86_400 * 10**9, "SECONDS": 10**9, "MILLISECONDS": 10**6, "MICROSECONDS": 1000, "NANOSECONDS": 1}
-"""The units of a numeric time, in nanoseconds."""
+"""Maps each unit in which a numeric timestamp can be given to its length in nanoseconds."""
 HIGH_MISFIT_PERCENT = 10
 MIN_ROWS_FOR_PERCENT = 20
 TIME_TYPES = ("TIMESTAMP", "DATE")
 
 JsonPath = tuple[str | int, ...]
-"""Field names and array indexes. The empty path is the whole value."""
+"""The location of a value in a JSON document, as a sequence of field names and array indexes.
+
+An empty path means the whole document.
+"""
 
 _SIMPLE_TYPES = ("BOOLEAN", "TINYINT", "SMALLINT", "INT", "BIGINT", "FLOAT", "DOUBLE", "STRING", "DATE", "TIMESTAMP")
 _SYNONYMS = {"INTEGER": "INT", "LONG": "BIGINT", "NUMERIC": "DECIMAL", "TEXT": "STRING", "VARCHAR": "STRING"}
@@ -50,16 +53,16 @@ class ColumnType:
     """A SQL type. Its string is the canonical definition."""
 
     name: str
-    """In upper case, e.g. `BIGINT` or `ARRAY`."""
+    """The name of the type in upper case, e.g. `BIGINT` or `ARRAY`."""
     precision: int = 0
     scale: int = 0
     members: tuple["Column", ...] = ()
-    """The fields of a `STRUCT`, or the one element of an `ARRAY` or a `MAP`."""
+    """The nested types: the fields of a `STRUCT`, or one entry for the element type of an `ARRAY` or a `MAP`."""
     epoch_unit: str = ""
 
     @classmethod
     def collection(cls, name: str, element: "ColumnType") -> "ColumnType":
-        """Return an `ARRAY` or a `MAP`."""
+        """Create a collection type whose values have the type `element`. `name` is `ARRAY` or `MAP`."""
         return cls(name, members=(Column("element", element),))
 
     def __str__(self) -> str:
@@ -81,15 +84,18 @@ class Column:
     name: str
     type: ColumnType
     path: JsonPath = ()
-    """The JSON value that it is read from: the field with its name, unless the definition has `FROM`."""
+    """The location of the column's value in a JSON message body.
+
+    By default, it is the field with the column's name. A `FROM` clause sets another location.
+    """
     expression: str = ""
-    """The Spark SQL of a computed column, which has no path."""
+    """The Spark SQL expression that computes this column, or empty if the column is read from the message body."""
     hidden: bool = False
     """Whether it is only an input of computed columns, and is not stored."""
 
     @property
     def field(self) -> str:
-        """The path as `FROM` takes it."""
+        """The column's JSON path as text, as it is written after `FROM` in a schema, e.g. `energy.power`."""
         steps = (f"[{step}]" if isinstance(step, int) else f".{_quote(step)}" for step in self.path)
         return f"${''.join(steps)}".removeprefix("$.")
 
@@ -140,7 +146,10 @@ def format_schema(columns: Sequence[Column]) -> str:
 
 
 def merge_schemas(stored: Sequence[Column], changes: Sequence[Column]) -> tuple[Column, ...]:
-    """Add columns to a schema, or replace those of the same name. Hidden ones that are no longer used are dropped."""
+    """Return a table's columns with `changes` added, each replacing any column of the same name.
+
+    A hidden column is dropped once no computed column refers to it.
+    """
     merged = list({column.name.lower(): column for column in (*stored, *changes)}.values())
     if len(merged) == len(changes):  # a complete schema also gives the order of evaluation
         merged = list(changes)
@@ -157,7 +166,7 @@ def check_event_time(columns: Sequence[Column], name: str) -> None:
 
 
 def misfit_percent(rows: int, misfits: float) -> int | None:
-    """Return the share of rows that do not fit a schema, or None if the rows are too few to tell."""
+    """Return the percentage of rows that do not fit the table's schema, or None if there are too few rows."""
     return round(100 * misfits / rows) if rows >= MIN_ROWS_FOR_PERCENT else None
 
 
@@ -214,7 +223,10 @@ class _Parser:
         raise ValueError(f"a path is too long; use at most {MAX_PATH_STEPS} steps")
 
     def _expression(self, name: str) -> str:
-        """Take the text up to the next comma outside brackets and quotes. Only Spark can check the rest."""
+        """Parse a computed column's SQL expression, which ends at the next comma outside brackets and quotes.
+
+        Only its brackets and quotes are checked here, because only Spark can validate SQL.
+        """
         start = end = self._start
         depth = 0
         for token in _SQL_TOKEN.finditer(self._text, start):

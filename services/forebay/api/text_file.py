@@ -25,7 +25,7 @@ def read_text(path: Path, max_bytes: int = MAX_TEXT_BYTES) -> str:
 
 
 def read_standard_input() -> str:
-    """Like `read_text`, for standard input. Later calls, as for a reload, return the same text."""
+    """Return the text of standard input, decoded like a file. Later calls, as for a reload, return the same text."""
     return _checked_text(_standard_input(), "standard input", MAX_TEXT_BYTES)
 
 

@@ -19,7 +19,9 @@ UIDS_FILE = "uids"
 
 @renamed(folder="directory")
 def with_uids(manifests: Manifests, directory: Path, make: Callable[[], str] = lambda: str(uuid4())) -> Manifests:
-    """Return the manifests with a UID for each resource. A UID in a manifest takes precedence.
+    """Give each resource a UID, and return the updated manifests.
+
+    A UID in the manifest is kept. Otherwise, the UID saved in `directory` is used, or a new one is generated.
 
     New UIDs are on disk when this returns. Raises `UidsError` if the file in `directory` is corrupt, and `OSError` if
     it cannot be written.

@@ -63,11 +63,14 @@ class ValueType:
         raise NotImplementedError
 
     def read(self, value: object) -> Any:
-        """Validate and return a value. Raises the error that `validation_error` creates."""
+        """Validate a value from a manifest, and return its Python form.
+
+        For an invalid value, raise the error that `validation_error` returns.
+        """
         raise NotImplementedError
 
     def write(self, value: Any) -> Any:
-        """Return the JSON representation of a value."""
+        """Convert a field's Python value to the JSON form that a manifest uses."""
         return value
 
     def schema(self) -> dict[str, Any]:
@@ -267,7 +270,7 @@ class ParsedText(Text):
     """A string that matches a pattern and is also accepted by a parser, such as an IP address."""
 
     parse: Callable[[str], object] = str
-    """Raises `ValueError` for an invalid string."""
+    """Function that checks a string, and raises `ValueError` if it is invalid."""
 
     def read(self, value: object) -> str:
         """Validate and return a string."""
@@ -281,7 +284,10 @@ class ParsedText(Text):
 
 @dataclass(frozen=True)
 class SchemaText(Text):
-    """A string whose pattern is in the schema, for lists that are too long for the cost limit of CEL rules."""
+    """A string type whose pattern is checked by the CRD schema's `pattern`, instead of a CEL rule.
+
+    It is for fields in long lists, where CEL rules would exceed Kubernetes' cost limit.
+    """
 
     def schema(self) -> dict[str, Any]:
         """Return a string schema with the pattern."""
@@ -290,12 +296,15 @@ class SchemaText(Text):
 
 @dataclass(frozen=True)
 class IpText(ParsedText):
-    """An IP address or network. Its pattern need only outline IPv6, which its CEL rule checks in full."""
+    """A string type for an IP address or network.
+
+    The pattern checks IPv6 only roughly, and a CEL rule checks it fully.
+    """
 
 
 @dataclass(frozen=True)
 class ZoneName(Text):
-    """The name of a time zone, which Kubernetes also looks up."""
+    """A string type for the name of a time zone. The CRD also makes Kubernetes check that the zone exists."""
 
 
 @dataclass(frozen=True)
@@ -317,7 +326,7 @@ class ExternalName(Text):
     """A DNS name that matches a pattern and is not in a reserved domain."""
 
     reserved: tuple[str, ...] = ()
-    """Suffixes, each with its leading dot."""
+    """DNS suffixes that the name must not end with, each with its leading dot."""
 
     def read(self, value: object) -> str:
         """Validate and return a string."""
@@ -421,7 +430,7 @@ class PrefixedStringMap(ValueType):
     kind = "map of strings"
     prefix: str
     denied: tuple[str, ...]
-    """Reserved keys."""
+    """Keys that are not allowed, although they have the prefix."""
     max_entries: int
     max_length: int
     """Maximum length of a value."""
@@ -456,7 +465,11 @@ class PrefixedStringMap(ValueType):
 
 @dataclass(frozen=True)
 class PlainText(ValueType):
-    """Any string up to a length. Unlike `Text` it needs no CEL rule, whose cost is too high in nested lists."""
+    """A string type that limits only the length.
+
+    Unlike `Text`, it needs no CEL rule, so it can be used in nested lists, where such rules would exceed Kubernetes'
+    cost limit.
+    """
 
     kind = "string"
     max_length: int
@@ -483,7 +496,10 @@ class StringMap(ValueType):
 
     kind = "map of strings"
     reserved: tuple[str, ...] = ()
-    """Keys that are not allowed. One that ends in a slash is a prefix."""
+    """Label or annotation keys that users may not set.
+
+    An entry that ends in a slash forbids all keys with that prefix.
+    """
     labels: bool = True
 
     @property
@@ -499,7 +515,9 @@ class StringMap(ValueType):
         if len(value) > MAX_MAP_ENTRIES:
             raise validation_error(f"has {len(value)} entries; use at most {MAX_MAP_ENTRIES}")
         for key, text in value.items():
-            if any(key.startswith(each) if each.endswith("/") else key == each for each in self.reserved):
+            if any(
+                key.startswith(reserved) if reserved.endswith("/") else key == reserved for reserved in self.reserved
+            ):
                 raise validation_error(f"{quote_value(key)} is reserved for the operator; use another key")
             if not re.fullmatch(LABEL_KEY, key):
                 raise validation_error(
@@ -539,7 +557,7 @@ class JsonObject(ValueType):
         return value
 
     def schema(self) -> dict[str, Any]:
-        """Return an object schema that preserves unknown fields."""
+        """Return the CRD schema of an object with arbitrary fields, which Kubernetes must not prune."""
         return {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
 
 

@@ -1,7 +1,9 @@
-"""The warnings about a single resource, which `forebay validate` and the chart's admission policy both give.
+"""Warnings about risky settings of a single resource.
 
-The settings keep their released behavior, because programs can rely on it. A manifest chooses a default by stating the
-field, or by listing it in the annotation `IGNORE_WARNINGS`.
+`forebay validate` shows them, and so does `kubectl apply` through the Helm chart's admission policy.
+
+Some defaults are risky, but cannot be changed because programs may rely on them. To silence the warning about such a
+default, a manifest sets the field explicitly, or lists it in the annotation `IGNORE_WARNINGS`.
 """
 
 from collections.abc import Iterable, Iterator
@@ -26,11 +28,11 @@ from forebay.api.v1alpha1.store import MQTT_LISTENERS
 from forebay.api.violations import Violation
 
 IGNORE_WARNINGS = "forebay.dev/ignore-warnings"
-"""Its value is a comma-separated list of fields, such as `spec.overflow`."""
+"""Annotation that turns off warnings. Its value is a comma-separated list of fields, such as `spec.overflow`."""
 
 
 class WarningRule(NamedTuple):
-    """A warning about a field of one kind."""
+    """A check that warns about a risky value in one spec field of a resource kind."""
 
     kind: str
     field: str
@@ -38,11 +40,14 @@ class WarningRule(NamedTuple):
     problem: str
     remedy: str
     needs_store: bool = False
-    """Whether it is false for many Stores, so that the policy, which sees one resource, omits it."""
+    """Whether the warning also depends on the settings of the Store that the resource belongs to.
+
+    The Kubernetes admission policy omits such a warning, because it sees only the resource that is being applied.
+    """
 
     @property
     def violation(self) -> Violation:
-        """The warning as it is shown."""
+        """The warning as a `Violation`: the field's path, and a message with the problem and the remedy."""
         return Violation(("spec", *self.field.split(".")), f"{self.problem}; {self.remedy}")
 
 
@@ -123,7 +128,11 @@ def _any_listener(names: Iterable[str]) -> Condition:
 
 
 def _is_public(service: str) -> Condition:
-    """The type of a Service, or else its default, admits any address. Only a load balancer can have source ranges."""
+    """Return a `Condition` that is true if a Kubernetes Service is open to every external address.
+
+    `service` is the spec field with the Service's settings. An unset type counts as exposed, which is the default of
+    `externalService`. Only a load balancer can restrict the source addresses.
+    """
     return Not(Equals(f"{service}.type", "ClusterIP"), Lists(f"{service}.loadBalancerSourceRanges"))
 
 
@@ -195,7 +204,7 @@ DEFAULTS = (
     _empty_start("Store"),
     _empty_start("Outfeed"),
     _silent_limit("StoreQueue", Unchosen("overflow", "DropHead"), "to DropHead"),
-    # A stated DropHead could override the RejectPublish of another policy, or of a quorum queue.
+    # Do not suggest DropHead: it could override the RejectPublish of another policy, or of a quorum queue.
     _silent_limit("StorePolicy", Not(Has("overflow")), how_to_ignore("overflow")),
     _deleting_limit("StoreQueue"),
     _deleting_limit("StorePolicy"),
@@ -231,7 +240,7 @@ DEFAULTS = (
         "set it to true, or to false to accept every copy of the service",
     ),
 )
-"""Defaults that can lose or stop messages."""
+"""The rules that warn about default settings that can lose messages or stop their flow."""
 
 EXPOSURES = (
     _exposure(
@@ -264,4 +273,8 @@ EXPOSURES = (
     _anonymous_mqtt(),
     *(rule for kind in SERVICE_KINDS for rule in _custom_certificate(kind)),
 )
-"""Access by strangers in a cluster. An exposed Router always authenticates, and an open Outfeed is refused."""
+"""The rules that warn about settings that expose a service in a cluster to untrusted clients.
+
+A Router needs no rule, because it always authenticates if it is exposed. An Outfeed needs none, because validation
+rejects one that is exposed and open to everyone.
+"""

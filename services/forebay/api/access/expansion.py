@@ -12,15 +12,18 @@ ADMIT_NOBODY = (AccessRule(principal=NOBODY),)
 
 
 def rules_of(service: Service) -> Rules:
-    """Return the rules of a service as its manifest means them."""
+    """Return a service's access rules with all roles and reserved words expanded."""
     return expanded(service.spec.access, service.kind, service.metadata.namespace, service.spec.clients)
 
 
 def expanded(rules: Sequence[AccessRule], kind: str, namespace: str, clients: Sequence[str]) -> Rules:
-    """Return rules that have only names and globs. `clients` are those that `@clients` stands for."""
+    """Return access rules with each role and reserved word replaced by the methods or principals it stands for.
+
+    `clients` are the client names that replace the reserved word `@clients`.
+    """
     found: list[AccessRule] = []
     for rule in with_named_clients(rules, namespace, clients):
-        methods = tuple(method for each in rule.methods for method in ROLES[kind].get(each, (each,)))
+        methods = tuple(method for entry in rule.methods for method in ROLES[kind].get(entry, (entry,)))
         if rule.principal == FOREBAY:
             found += _forebay_rules(methods, kind, namespace)
         else:
@@ -29,7 +32,10 @@ def expanded(rules: Sequence[AccessRule], kind: str, namespace: str, clients: Se
 
 
 def with_named_clients(rules: Sequence[AccessRule], namespace: str, clients: Sequence[str]) -> Rules:
-    """Replace each rule for `@clients` with one for each client. These come last, in case a limit cuts the list."""
+    """Replace each access rule for the reserved word `@clients` with one rule for each named client.
+
+    The new rules come last, so that they are the ones lost if the list is later cut to its maximum length.
+    """
     others = [rule for rule in rules if rule.principal != CLIENTS]
     shared = [rule for rule in rules if rule.principal == CLIENTS]
     named = [_rule(client_principal(client, namespace), rule.methods) for client in clients for rule in shared]
@@ -39,7 +45,7 @@ def with_named_clients(rules: Sequence[AccessRule], namespace: str, clients: Seq
 def _forebay_rules(globs: Sequence[str], kind: str, namespace: str) -> Iterator[AccessRule]:
     yield _rule(client_principal(KUBECTL, namespace), globs)
     for caller, needed in RESOURCE_METHODS[kind].items():
-        if methods := [each for method in needed for each in granted(globs, method)]:
+        if methods := [part for method in needed for part in granted(globs, method)]:
             yield _rule(resource_principal(caller, "*", namespace), methods)
 
 

@@ -1,15 +1,21 @@
-"""The names in the certificates that the operator issues, and the words that stand for them in a rule."""
+"""Builds the principal names in the operator's certificates, and defines reserved words such as `@clients`."""
 
 CLIENT_DOMAIN = ".client.forebay"
-"""Ends the names that the operator issues to clients."""
+"""The suffix of the certificate names that the operator issues to clients."""
 KUBECTL = "kubectl"
-"""The client that every service has, for the kubectl plugin."""
+"""The name of the client that the kubectl plugin uses. Every service has this client without listing it."""
 CLIENTS = "@clients"
-"""Stands for the clients that the service itself lists."""
+"""In an access rule, this principal stands for all clients in the service's `spec.clients`."""
 FOREBAY = "@forebay"
-"""Stands for the plugin, and for the Shovels, Compactions and ScheduledBackups of the service's namespace."""
+"""In an access rule, this principal stands for Forebay's own callers.
+
+They are the kubectl plugin, and the Shovels, Compactions and ScheduledBackups of the namespace.
+"""
 NOBODY = "nobody.invalid"
-"""Stands in the only rule of a list that admits nobody, because an empty list would admit everybody."""
+"""A placeholder principal that matches no caller.
+
+An access list that admits nobody needs a rule with it, because an empty list admits everybody.
+"""
 
 
 def client_principal(client: str, namespace: str) -> str:
@@ -18,7 +24,10 @@ def client_principal(client: str, namespace: str) -> str:
 
 
 def resource_principal(kind: str, name: str, namespace: str) -> str:
-    """Return the principal of a Shovel, Compaction or ScheduledBackup. No client has it: their names have no dots."""
+    """Return the certificate name with which a Shovel, Compaction or ScheduledBackup calls a service.
+
+    It cannot equal that of an ordinary client, because client names have no dots.
+    """
     return client_principal(f"{name}.{kind.lower()}", namespace)
 
 

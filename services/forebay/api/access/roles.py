@@ -1,6 +1,7 @@
-"""The methods of each role, and those that Forebay's own resources call, by the kind of the service.
+"""Lists the gRPC methods that each access role allows, for each kind of service.
 
-The tables have no globs, so that a new method is in none of them until it is added.
+It also lists the methods that Forebay's own resources, such as Shovels, call. The lists name every method and have no
+globs, so that nobody gains access to a new method by accident.
 """
 
 from collections.abc import Mapping
@@ -88,6 +89,12 @@ RESOURCE_METHODS: Mapping[str, Mapping[str, Methods]] = {
     "ConduitNode": {"Shovel": (*_methods(_CONDUIT, "Attach Undeclare"), *_PUBLISH_SAMPLES, *_CONSUME_SAMPLES)},
     "Shovel": {},
 }
-"""What `@forebay` allows the resources of each kind at most."""
+"""The gRPC methods that Forebay's own resources may call through an access rule for `@forebay`.
+
+The first key is the kind of the called service, and the second is the kind of the caller.
+"""
 FOREBAY_RULES = 1 + max(map(len, RESOURCE_METHODS.values()))
-"""The most rules that `@forebay` stands for, including the plugin's."""
+"""The largest number of access rules that can replace one rule for `@forebay`.
+
+There is one for each kind of caller, and one for the kubectl plugin.
+"""

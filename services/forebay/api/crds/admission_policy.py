@@ -1,4 +1,4 @@
-"""Builds the spec of the ValidatingAdmissionPolicy through which `kubectl apply` shows the warnings."""
+"""Builds the ValidatingAdmissionPolicy that makes `kubectl apply` print warnings about risky settings."""
 
 from typing import Any
 
@@ -9,7 +9,10 @@ from forebay.api.warning_rules import DEFAULTS, EXPOSURES, IGNORE_WARNINGS, Warn
 
 
 def admission_policy() -> dict[str, Any]:
-    """Return the policy's spec. It refuses nothing, even if an expression fails."""
+    """Return the spec of the ValidatingAdmissionPolicy.
+
+    The policy only warns. It never rejects a resource, even if one of its expressions cannot be evaluated.
+    """
     rules = [rule for rule in (*DEFAULTS, *EXPOSURES) if not rule.needs_store]
     resources = {
         "apiGroups": [GROUP],

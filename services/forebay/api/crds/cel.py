@@ -1,8 +1,11 @@
 """Builds CEL expressions that check and compare field values, for Kubernetes validation rules.
 
-Kubernetes rejects a rule whose cost it cannot bound. The results of `string()` and the items of constructed lists have
-no bound, so these expressions avoid them and repeat subexpressions instead. Before 1.34, it also assumes 3 MB for
-every integer-or-string field, so sizes are converted only once, and their format is left to the schema's `pattern`.
+Kubernetes rejects a rule if it cannot estimate a maximum cost for it. It knows no maximum size for the result of
+`string()`, or for the items of a list literal. These expressions therefore use neither, and repeat subexpressions
+instead.
+
+Before 1.34, Kubernetes also assumes that every integer-or-string field is 3 MB long. To keep the cost low, a size is
+converted only once, and the schema's `pattern` checks its format.
 """
 
 import json
@@ -40,7 +43,11 @@ def has_field(path: str) -> str:
 
 
 def comparable(operand: str, value: ValueType) -> str:
-    """Return an expression that can be ordered: a size as a quantity, a duration in milliseconds."""
+    """Return a CEL expression that converts `operand` to a form that `<` can compare.
+
+    A size or CPU amount becomes a Kubernetes quantity, and a duration becomes milliseconds. For any other type,
+    `operand` is returned unchanged.
+    """
     if isinstance(value, Size | Cpu):
         return f"(type({operand}) == int ? quantity('0').add({operand}) : quantity({quantity_text(operand, value)}))"
     return milliseconds(operand) if isinstance(value, Duration) else operand
@@ -52,7 +59,10 @@ def quantity_text(operand: str, value: Size | Cpu) -> str:
 
 
 def milliseconds(operand: str) -> str:
-    """Return an expression for a duration in milliseconds. CEL has no unit for days, so they are added."""
+    """Return a CEL expression that converts a duration string to milliseconds.
+
+    CEL's `duration()` has no unit for days, so the expression converts the days separately.
+    """
     days = f"int('0' + {operand}.find('^[0-9]+d').replace('d', ''))"
     rest = f"duration({operand}.find('([0-9]+[hms]+)*$') + '0s')"
     return f"({days} * {DAY} + {rest}.getMilliseconds())"
@@ -100,7 +110,10 @@ def duration_within(value: Duration) -> str:
 
 
 def is_malformed_ipv6(operand: str) -> str:
-    """Return an expression that tests whether a string only resembles IPv6. `isIP` refuses ::ffff:192.0.2.1."""
+    """Return a CEL expression that is true for a string that looks like an IPv6 address but is invalid.
+
+    CEL's own `isIP` is not used, because it rejects valid addresses such as ::ffff:192.0.2.1.
+    """
     group = "[0-9a-f]{1,4}"
     groups = f"{group}(:{group})*"
     full = f"({group}:){{6}}({group}:{group}|{IPV4})"
@@ -112,7 +125,10 @@ def is_malformed_ipv6(operand: str) -> str:
 
 
 def keys_have_prefix(value: PrefixedStringMap) -> str:
-    """Return an expression that checks that all keys of a map have the prefix and none is denied."""
+    """Return a CEL expression that checks the keys of a map.
+
+    Each key must start with `value.prefix`, and must not be in `value.denied`.
+    """
     denied = f"{literals(value.denied)}.all(key, !(key in self))"
     return f"self.all(key, key.startsWith({literal(value.prefix)})) && {denied}"
 

@@ -65,12 +65,12 @@ def columns(*status_columns: Column) -> list[Column]:
 
 
 def condition_column(name: str, condition: str, field: str) -> Column:
-    """Return a column that shows a field of a condition."""
+    """Return a `kubectl get` column that shows one field of a status condition, such as its reason."""
     return {"name": name, "type": "string", "jsonPath": f'.status.conditions[?(@.type=="{condition}")].{field}'}
 
 
 def status_column(name: str, field: str, description: str, kind: str = "integer") -> Column:
-    """Return a column that shows a status field."""
+    """Return a `kubectl get` column that shows a field of the resource's status."""
     return {"name": name, "type": kind, "description": description, "jsonPath": f".status.{field}"}
 
 
@@ -85,7 +85,7 @@ def wide(column: Column) -> Column:
 
 
 def parent_column(kind: str) -> Column:
-    """Return the column that names the service of a child."""
+    """Return the `kubectl get` column that names a resource's parent, such as the Store of a StoreQueue."""
     return spec_column(kind, f"{parent_field(kind)}.name", f"Name of the {kind}")
 
 
@@ -97,12 +97,12 @@ TARGET = spec_column("Target", "targetRef.name", "Name of the resource that it w
 
 
 class Presentation(NamedTuple):
-    """The kubectl-facing properties of a kind."""
+    """How kubectl shows a resource kind: its status model and the columns of `kubectl get`."""
 
     status: type[Status]
     status_columns: tuple[Column, ...]
     added_columns: tuple[Column, ...] = ()
-    """They follow Age, so that the columns of earlier releases keep their positions."""
+    """Newer `kubectl get` columns. They come after the Age column, so that the older columns keep their positions."""
 
 
 PRESENTATIONS: dict[type[Resource], Presentation] = {
@@ -313,7 +313,10 @@ def _schema(kind: type[Resource], status: type[Status]) -> Schema:
 
 
 def _service_name(kind: type[Resource], spec: type[Model]) -> list[Validation]:
-    """Return the rule for a name with which that of a Service starts."""
+    """Return the CRD rule that a resource's name must start with a letter, if its kind needs that rule.
+
+    It applies to the kinds from whose name the operator derives the name of a Kubernetes Service.
+    """
     if kind is not Spill and not issubclass(spec, ServiceSpec):
         return []
     rule = cel.matches("self.metadata.name", "^[^0-9]") + (" || !has(self.spec.managed)" if kind is Spill else "")
@@ -325,7 +328,10 @@ def _service_name(kind: type[Resource], spec: type[Model]) -> list[Validation]:
 
 
 def _unreserved_name(kind: type[Resource]) -> list[Validation]:
-    """Return the rule for a Store's children. The models lack it, because the Store receives such names."""
+    """Return the CRD rule that a Store's queues, exchanges, users and policies are not named with `TEAM_SUFFIX`.
+
+    The Python models do not check this, because the operator itself sends such names to the Store.
+    """
     rule = f"!self.metadata.name.endsWith({cel.literal(TEAM_SUFFIX)})"
     message = f"must not end in {TEAM_SUFFIX}, which is reserved"
     return [Validation(rule, message, "metadata.name", only_on_create=True)] if kind.__name__ in NAME_FIELDS else []

@@ -14,18 +14,18 @@ class FieldType(NamedTuple):
     """The type of a field, with `Annotated` and `| None` unwrapped."""
 
     type: Any
-    """A class, or `tuple[X, ...]`, or a Literal."""
+    """The field's Python type: a class, a `tuple[X, ...]` or a `Literal`."""
     metadata: tuple[Any, ...]
     """The `Annotated` arguments, innermost first."""
 
     @property
     def value(self) -> ValueType | None:
-        """The value type, if the field has one."""
+        """The `ValueType` that validates the field, such as `Duration`, or None if its annotation has none."""
         return next((entry for entry in self.metadata if isinstance(entry, ValueType)), None)
 
     @property
     def item(self) -> "FieldType | None":
-        """The item type, if the field is a list."""
+        """The type of the list's items, or None if the field is not a list."""
         return unwrap(get_args(self.type)[0]) if get_origin(self.type) is tuple else None
 
     @property
@@ -40,7 +40,7 @@ def unwrap(annotation: Any, metadata: tuple[Any, ...] = ()) -> FieldType:
     if origin is Annotated:
         inner, *more = get_args(annotation)
         # Pydantic unpacks a Field only at the top of an annotation, not inside `X | None`.
-        unpacked = (entry for each in more for entry in (each.metadata if isinstance(each, FieldInfo) else (each,)))
+        unpacked = (entry for extra in more for entry in (extra.metadata if isinstance(extra, FieldInfo) else (extra,)))
         return unwrap(inner, (*unpacked, *metadata))
     if origin in (Union, UnionType):
         [inner] = (part for part in get_args(annotation) if part is not NoneType)
@@ -59,7 +59,7 @@ def named_fields(model: type[Model]) -> Iterator[tuple[str, FieldInfo]]:
 
 
 def field_type_at(model: type[Model], path: str) -> FieldType:
-    """Return the type of a nested field by its dotted manifest name."""
+    """Return the type of a model's nested field. `path` joins the field names, as in a manifest, with dots."""
     first, _, rest = path.partition(".")
     here = field_type(dict(named_fields(model))[first])
     return field_type_at(here.model, rest) if rest and here.model else here

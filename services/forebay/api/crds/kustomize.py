@@ -1,4 +1,4 @@
-"""Builds the kustomize configuration that makes the references in Forebay's resources follow a renamed object."""
+"""Builds the configuration with which kustomize updates references to an object that it renames."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
@@ -25,11 +25,14 @@ REFERENCES = {
     "priorityClassName": "PriorityClass",
     "storageClassName": "StorageClass",
 }
-"""The kind that a field refers to, by the end of the field's path."""
+"""The kind of object that each reference field names. The keys are suffixes of field paths."""
 
 
 def name_references(definitions: Iterable[dict[str, Any]]) -> dict[str, Any]:
-    """Return the `nameReference` configuration for some CustomResourceDefinitions."""
+    """Return kustomize's `nameReference` configuration for the given CustomResourceDefinitions.
+
+    It lists the fields that refer to other objects, so that kustomize updates them when it renames an object.
+    """
     referrers = defaultdict(list)
     for definition in definitions:
         spec = definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"]
@@ -39,7 +42,11 @@ def name_references(definitions: Iterable[dict[str, Any]]) -> dict[str, Any]:
 
 
 def _references(schema: Schema, path: str) -> Iterator[tuple[str, str]]:
-    """Yield the path of each reference with each kind that it can refer to. kustomize's paths omit list indexes."""
+    """Yield (field path, kind) for each field in a schema that refers to another object by name.
+
+    A field that can refer to several kinds is yielded once for each. As kustomize requires, the paths omit list
+    indexes.
+    """
     fields = schema.get("items", schema).get("properties", {})
     if path.endswith("/targetRef"):
         yield from ((f"{path}/name", kind) for kind in fields["kind"]["enum"])

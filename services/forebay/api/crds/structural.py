@@ -21,7 +21,10 @@ VALIDATIONS = "x-kubernetes-validations"
 
 
 def object_schema(model: type[Model], *, with_defaults: bool = True) -> Schema:
-    """Return the schema of a model with its rules. Models that inherit their fields never get defaults."""
+    """Return the CRD schema of a model, including its validation rules.
+
+    If the model's unset fields are inherited from another resource, the schema has no defaults.
+    """
     with_defaults = with_defaults and not model.inherits
     properties = {name: field_schema(field, with_defaults) for name, field in named_fields(model)}
     for rule in model.rules:
@@ -42,7 +45,10 @@ def field_schema(field: FieldInfo, with_defaults: bool) -> Schema:
 
 
 def default(field: FieldInfo) -> Schema:
-    """Return the `default` entry of a schema, which is omitted for None and for an empty list."""
+    """Return `{"default": value}` for a field's CRD schema, or an empty dict if it gets no default there.
+
+    That is the case if the default is None or an empty list, or if the field is marked with `NO_CRD_DEFAULT`.
+    """
     value = None if field.is_required() else field.get_default(call_default_factory=True)
     if value in (None, ()) or NO_CRD_DEFAULT in field.metadata:
         return {}
@@ -54,7 +60,7 @@ def default(field: FieldInfo) -> Schema:
 
 
 def without_empty(value: Any) -> Any:
-    """Return a value with the empty lists in its nested dicts removed."""
+    """Return a copy of nested dicts without the keys whose value is an empty list."""
     if not isinstance(value, dict):
         return value
     return {name: without_empty(item) for name, item in value.items() if item != []}
@@ -92,8 +98,11 @@ def _list_schema(type_: FieldType, item: FieldType, with_defaults: bool) -> Sche
 
 
 def _drop_size_rules(schema: Schema) -> None:
-    """Leave the sizes in a list's items to the operator. Before Kubernetes 1.34, their rules cost too much."""
-    schema[VALIDATIONS] = [each for each in schema.get(VALIDATIONS, ()) if "quantity(" not in each["rule"]]
+    """Remove the CEL rules that check sizes from the schema of a list's items.
+
+    Before Kubernetes 1.34, those rules exceed the cost limit. The operator checks the sizes instead.
+    """
+    schema[VALIDATIONS] = [check for check in schema.get(VALIDATIONS, ()) if "quantity(" not in check["rule"]]
     if not schema[VALIDATIONS]:
         del schema[VALIDATIONS]
     for nested in schema.get("properties", {}).values():

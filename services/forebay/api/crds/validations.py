@@ -62,7 +62,10 @@ class Validation(NamedTuple):
     reason: str = ""
     """Kubernetes error reason. If empty, it is FieldValueInvalid."""
     only_on_create: bool = False
-    """Exempts existing resources, which could otherwise be neither updated nor given a status."""
+    """Whether the rule is checked only when a resource is created.
+
+    Otherwise, an existing resource that breaks it could not be updated, and could not even get a status.
+    """
 
     def body(self) -> dict[str, Any]:
         """Return the entry as it appears in a schema."""
@@ -118,7 +121,7 @@ def _bounds_validations(value: ValueType) -> Iterator[Validation]:
 
 
 def model_validations(model: type[Model]) -> Iterator[Validation]:
-    """Yield the validations for a model's rules and secret fields."""
+    """Yield a model's CEL validation rules: its cross-field rules, and the format checks of its secret fields."""
     for rule in (*model.rules, *model.transitions):
         yield from rule_validations(rule, model)
     # Kubernetes quotes a value that fails its own rule, so secrets are checked by a rule on the enclosing object.
@@ -138,7 +141,7 @@ def rule_validations(rule: Any, model: type[Model]) -> Iterator[Validation]:
 @rule_validations.register
 def _(rule: ExactlyOne, model: type[Model]) -> Iterator[Validation]:
     is_set = {field: _is_set(model, field) for field in rule.fields}
-    yield _validation(" || ".join(f"({each})" for each in is_set.values()), rule.missing, REQUIRED)
+    yield _validation(" || ".join(f"({test})" for test in is_set.values()), rule.missing, REQUIRED)
     for position, extra in enumerate(rule.fields):
         for first in rule.fields[:position]:
             yield _validation(f"!({is_set[first]} && {is_set[extra]})", rule.excess(extra, first), FORBIDDEN)
@@ -271,7 +274,7 @@ def _(rule: ClusterRule, model: type[Model]) -> Iterator[Validation]:
 
 
 def _ordered_type(model: type[Model], field: str) -> ValueType:
-    """Return the value type of a field that is compared with another."""
+    """Return the `ValueType` of a field that a rule compares with `<=`. Raises `TypeError` if it has none."""
     value = field_type_at(model, field).value
     if value is None:
         raise TypeError(f"{model.__name__}.{field} is not a scalar, so it cannot be compared")

@@ -1,5 +1,6 @@
-"""The rule for a change that is rejected or paused: it may take access away, but grants none. No I/O.
+"""Applies only the revocations of a configuration change that is rejected or paused. No I/O.
 
-Each function returns what both the previous and the stated form allow, or less where they cannot be compared. A second
-call with the same stated form changes nothing.
+Such a change may take access away, but never grants any. Each function gets the running settings (`previous`) and the
+unapplied ones (`stated`), and returns the access that both allow. It returns less where the two cannot be compared.
+Calling it again with the same unapplied settings changes nothing.
 """

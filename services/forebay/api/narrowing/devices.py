@@ -1,4 +1,4 @@
-"""Narrows the rules for the devices of a ConduitNode."""
+"""Revokes the rights of a ConduitNode's devices that a rejected or paused change would remove."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from ipaddress import IPv4Network, IPv6Network, ip_network
@@ -18,7 +18,7 @@ Network = IPv4Network | IPv6Network
 
 
 def with_stated_devices(node: ConduitNode, spec: Any) -> ConduitNode:
-    """Return a node whose devices have only the rights that a spec of any form also gives them."""
+    """Return a ConduitNode without the device rights that a new, possibly invalid `spec` removes."""
     previous = node.spec.authentication
     if previous is None or not previous.devices or not isinstance(spec, Mapping):
         return node
@@ -31,17 +31,20 @@ def with_stated_devices(node: ConduitNode, spec: Any) -> ConduitNode:
 
 
 def _stated_rules(authentication: Any, previous: Sequence[DeviceRule]) -> Sequence[DeviceRule]:
-    """Return the stated rules. An invalid field stays as it was, and does not hold up changes to the others."""
+    """Return the device rules from the `authentication` section of a new, possibly invalid spec.
+
+    An invalid field of a rule keeps its previous value. The rule's valid fields still take their new values.
+    """
     stated = authentication.get("devices") if isinstance(authentication, Mapping) else None
     if not isinstance(stated, list):
         return stated_field(Authentication, authentication, "devices", previous) or ()
     rules = []
-    for each in stated[:MAX_DEVICE_RULES]:
+    for rule in stated[:MAX_DEVICE_RULES]:
         try:
-            rules.append(DeviceRule.model_validate(each))
+            rules.append(DeviceRule.model_validate(rule))
         except ValueError:
-            name = each.get("name") if isinstance(each, Mapping) else None
-            rules += [_with_valid_fields(old, each) for old in previous if old.name == name]
+            name = rule.get("name") if isinstance(rule, Mapping) else None
+            rules += [_with_valid_fields(old, rule) for old in previous if old.name == name]
     return rules
 
 
@@ -51,7 +54,7 @@ def _with_valid_fields(old: DeviceRule, stated: Any) -> DeviceRule:
 
 
 def _common_rules(previous: Sequence[DeviceRule], stated: Sequence[DeviceRule]) -> Iterator[DeviceRule]:
-    by_name = {each.name: each for each in stated}
+    by_name = {rule.name: rule for rule in stated}
     kept: list[Network] = []
     for old in previous:
         new = by_name.get(old.name)
@@ -64,7 +67,7 @@ def _common_rules(previous: Sequence[DeviceRule], stated: Sequence[DeviceRule]) 
         if old.networks:
             # The first rule with an address applies, so an address that has lost its rule must not get a later one.
             earlier = {*_networks_before(previous, old), *_networks_before(stated, new)}.difference(kept)
-            common = [each for each in old.networks if _is_within(each, new.networks or ())]
+            common = [network for network in old.networks if _is_within(network, new.networks or ())]
             changes["networks"] = _without(common, earlier)
             kept += map(_network, changes["networks"])
         if old.keys_from or changes["networks"]:
@@ -80,11 +83,14 @@ def _is_within(text: str, networks: Sequence[str]) -> bool:
 
 
 def _networks_before(rules: Sequence[DeviceRule], rule: DeviceRule) -> list[Network]:
-    return [_network(text) for each in rules[: rules.index(rule)] for text in each.networks or ()]
+    return [_network(text) for earlier in rules[: rules.index(rule)] for text in earlier.networks or ()]
 
 
 def _without(networks: Sequence[str], excluded: Collection[Network]) -> tuple[str, ...]:
-    """Return the parts of some networks that lie outside of others, as far as a rule can list them."""
+    """Subtract the `excluded` IP networks from `networks`, and return the remaining address ranges.
+
+    The result is cut to the maximum number of networks in one device rule.
+    """
     found: list[str] = []
     for text in networks:
         whole = _network(text)
@@ -94,10 +100,10 @@ def _without(networks: Sequence[str], excluded: Collection[Network]) -> tuple[st
 
 
 def _parts_outside(network: Network, excluded: Collection[Network]) -> Iterator[Network]:
-    overlapping = [each for each in excluded if each.version == network.version and each.overlaps(network)]
+    overlapping = [other for other in excluded if other.version == network.version and other.overlaps(network)]
     if not overlapping:
         yield network
-    elif all(each.prefixlen > network.prefixlen for each in overlapping):
+    elif all(other.prefixlen > network.prefixlen for other in overlapping):
         for half in network.subnets():
             yield from _parts_outside(half, overlapping)
 
@@ -111,7 +117,10 @@ def _common_patterns(previous: Sequence[str], stated: Sequence[str]) -> tuple[st
 
 
 def _covers(wide: str, narrow: str) -> bool:
-    """Return whether a pattern is certain to match all that another does. Only whole segments are compared."""
+    """Return whether the URI pattern `wide` certainly matches every URI that `narrow` matches.
+
+    Only whole path segments are compared, so it can return False although that is the case.
+    """
     outer, inner = wide.split("/"), narrow.split("/")
     if outer[-1] == "**" and len(inner) >= len(outer):
         outer, inner = outer[:-1], inner[: len(outer) - 1]

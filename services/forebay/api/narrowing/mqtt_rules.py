@@ -1,4 +1,7 @@
-"""Narrows the MQTT rules of one permission."""
+"""Computes the MQTT topic rules that apply to a user while a configuration change is rejected or paused.
+
+The user keeps only the access that both the old and the new rules allow.
+"""
 
 from collections.abc import Iterator, Sequence
 from itertools import product
@@ -9,12 +12,15 @@ from forebay.util.topic_filters import covers, intersection
 NO_TOPICS = (MqttRule(),)
 
 Filters = tuple[frozenset[str], frozenset[str], frozenset[str]]
-"""Those of `publish`, `subscribe` and `deny`."""
+"""Three sets of MQTT topic filters: allowed for publishing, allowed for subscribing, and denied."""
 _NONE: Filters = (frozenset(), frozenset(), frozenset())
 
 
 def common_mqtt_rules(previous: tuple[MqttRule, ...], stated: tuple[MqttRule, ...]) -> tuple[MqttRule, ...]:
-    """Return rules that allow each name what both lists allow it, and deny what either denies."""
+    """Combine two lists of MQTT rules into one that allows a user only the topics that both lists allow.
+
+    A topic that either list denies stays denied.
+    """
     if previous == stated:
         return previous
     before = _by_name(previous)
@@ -35,7 +41,7 @@ def common_mqtt_rules(previous: tuple[MqttRule, ...], stated: tuple[MqttRule, ..
 
 
 def _by_name(rules: Sequence[MqttRule]) -> dict[str | None, Filters]:
-    """Return the filters of each listed name, and under None those for all names."""
+    """Group the topic filters of MQTT rules by user name. The key None has those that apply to every user."""
     found: dict[str | None, Filters] = {}
     for rule in rules:
         for name in (None,) if rule.usernames is None else rule.usernames:
@@ -50,14 +56,14 @@ def _common(previous: Filters, stated: Filters) -> Filters:
 
 def _shared(previous: frozenset[str], stated: frozenset[str]) -> frozenset[str]:
     kept = {old for old in previous if old in stated or any(covers(new.split("/"), old.split("/")) for new in stated)}
-    for old, new in product((each.split("/") for each in previous - kept), (each.split("/") for each in stated)):
+    for old, new in product((text.split("/") for text in previous - kept), (text.split("/") for text in stated)):
         if (levels := intersection(old, new)) and covers(old, levels) and covers(new, levels):
             kept.add("/".join(levels))
     return frozenset(kept)
 
 
 def _rules(names: tuple[str, ...] | None, filters: Filters) -> Iterator[MqttRule]:
-    ordered = [sorted(each) for each in filters]
+    ordered = [sorted(topics) for topics in filters]
     for start in range(0, max(map(len, ordered)), MAX_FILTERS):
-        publish, subscribe, deny = (tuple(each[start : start + MAX_FILTERS]) for each in ordered)
+        publish, subscribe, deny = (tuple(topics[start : start + MAX_FILTERS]) for topics in ordered)
         yield MqttRule.model_construct(usernames=names, publish=publish, subscribe=subscribe, deny=deny)

@@ -1,4 +1,7 @@
-"""Narrows the NNTP listener of an Outfeed."""
+"""Computes who may use an Outfeed's NNTP listener while a configuration change is rejected or paused.
+
+Only the access that both the old and the new settings allow remains.
+"""
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
@@ -9,11 +12,14 @@ from forebay.util.networks import parse_network
 
 
 def with_stated_listener_rules(previous: Outfeed, spec: Any) -> Outfeed:
-    """Return the last valid Outfeed restricted to the networks, users and TLS that an invalid `spec` states.
+    """Return the running Outfeed with its NNTP listener restricted as a new but invalid `spec` asks.
 
-    Nobody new is admitted, because the invalid part may be the restriction that was meant for them.
-    An invalid network admits nobody, and an invalid user keeps the previous password. A missing field changes nothing.
-    The listener is removed if a stated list admits nobody, or if the spec clearly has none.
+    No new network or user is admitted, because the invalid part of the spec may have been meant to restrict them. In
+    the new spec:
+
+    - An invalid network admits nobody, and an invalid user keeps its previous password.
+    - A missing field changes nothing, and valid TLS settings apply.
+    - If a list of networks or users admits nobody, or there is clearly no listener, the listener is removed.
     """
     listener = previous.spec.listeners.nntp
     stated = _field(_field(spec, "listeners"), "nntp")
@@ -34,7 +40,7 @@ def with_stated_listener_rules(previous: Outfeed, spec: Any) -> Outfeed:
 
 
 def _common_networks(previous: Sequence[str] | None, stated: Sequence[str]) -> tuple[str, ...]:
-    """Return the networks that both lists allow. Of two that overlap, one contains the other."""
+    """Return the IP networks that both lists allow. Where two networks overlap, that is the smaller one."""
     if not previous or tuple(previous) == tuple(stated):
         return tuple(stated)
     networks = {text: parse_network(text) for text in (*previous, *stated)}
@@ -43,12 +49,15 @@ def _common_networks(previous: Sequence[str] | None, stated: Sequence[str]) -> t
 
 
 def _is_spelled_correctly(spec: Any, valid: OutfeedSpec) -> bool:
-    """Return whether a spec has no unknown field that may be a misspelled or misplaced listener."""
+    """Return whether a spec's listeners are valid, and it has no unknown top-level field.
+
+    Only then is a missing NNTP listener certain to be intended, and not misspelled or misplaced.
+    """
     try:
         type(valid.listeners).model_validate(_field(spec, "listeners") or {})
     except ValueError:
         return False
-    return isinstance(spec, Mapping) and spec.keys() <= {each.alias for each in OutfeedSpec.model_fields.values()}
+    return isinstance(spec, Mapping) and spec.keys() <= {field.alias for field in OutfeedSpec.model_fields.values()}
 
 
 def _field(parent: Any, name: str) -> Any:

@@ -1,4 +1,7 @@
-"""Narrows the permissions of a StoreUser in one virtual host."""
+"""Computes a StoreUser's permissions while a configuration change is rejected or paused.
+
+The user keeps only the access that both the old and the new permissions allow.
+"""
 
 import re
 
@@ -10,14 +13,17 @@ from forebay.util.pattern_inclusion import includes
 ALL = ".*"
 _PLACEHOLDER = re.compile(r"\{(username|vhost|device)\}")
 _NESTED_BAR = re.compile(r"\\[|Q]|\([^)]*[(|]|\(\?[^:]|\[[^]]*[|[]|\[\^?]|\\[])]")
-"""What may put a `|` inside a group, a class or a quotation, or set a flag for several alternatives."""
+"""Matches regular-expression syntax that makes it unsafe to split a pattern at each `|`.
+
+Examples are a `|` inside a group or a character class, and a flag that affects several alternatives.
+"""
 
 
 def common_permission(previous: Permission, stated: Permission) -> Permission:
-    """Return a permission for what both allow."""
+    """Return a permission that allows only what both the previous and the newly written permission allow."""
     if previous == stated:
         return previous
-    topics = {each.exchange: each for each in previous.topics}
+    topics = {topic.exchange: topic for topic in previous.topics}
     for new in stated.topics:
         old = topics.get(new.exchange, new)
         topics[new.exchange] = old.model_copy(update=_common_patterns(old, new, "write", "read"))
@@ -32,17 +38,22 @@ def common_permission(previous: Permission, stated: Permission) -> Permission:
         return Permission(virtual_host=previous.virtual_host)
     patterns = _common_patterns(previous, stated, "configure", "write", "read")
     values = {**patterns, "topics": tuple(topics.values()), "mqtt": mqtt}
-    return previous.model_copy(update={name: each for name, each in values.items() if each != getattr(previous, name)})
+    return previous.model_copy(
+        update={name: value for name, value in values.items() if value != getattr(previous, name)}
+    )
 
 
 def common_pattern(previous: str, stated: str) -> str:
-    """Return a regular expression for names that both match: the alternatives of each that lie within the other."""
+    """Return a regular expression that matches only names which both given expressions match.
+
+    It consists of those alternatives of each expression that the other one fully covers.
+    """
     if _includes(stated, previous):
         return previous
     if _includes(previous, stated):
         return stated
-    kept = [each for each in _alternatives(previous) if _includes(stated, each)]
-    kept += [each for each in _alternatives(stated) if _includes(previous, each)]
+    kept = [branch for branch in _alternatives(previous) if _includes(stated, branch)]
+    kept += [branch for branch in _alternatives(stated) if _includes(previous, branch)]
     return "|".join(dict.fromkeys(kept))
 
 
@@ -57,7 +68,7 @@ def _includes(wide: str, narrow: str) -> bool:
 
 
 def _alternatives(pattern: str) -> list[str]:
-    """Return the alternatives of a pattern; none if it cannot be split with certainty."""
+    """Split a regular expression at each `|`. Return an empty list if that might change its meaning."""
     return [] if _NESTED_BAR.search(pattern) else list(filter(None, pattern.split("|")))
 
 

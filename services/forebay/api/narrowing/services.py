@@ -1,4 +1,4 @@
-"""Narrows the fields of a service that decide who may use it."""
+"""Revokes the access to a service that a rejected or paused change of its spec would remove."""
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
@@ -23,7 +23,10 @@ M = TypeVar("M", bound=Model)
 
 
 def narrowed_service(previous: R, spec: Any) -> R:
-    """Return a service without the access that a spec of any form takes away. Its other settings stay."""
+    """Return a service without the access that a new, possibly invalid `spec` removes.
+
+    Its other settings keep their previous values, apart from the passwords and TLS settings of an NNTP listener.
+    """
     model = type(previous.spec)
     changes = {}
     for name in _FIELDS.keys() & model.model_fields.keys():
@@ -40,7 +43,10 @@ def narrowed_service(previous: R, spec: Any) -> R:
 
 
 def _narrowed_access(previous: Service, spec: Any) -> tuple[AccessRule, ...] | None:
-    """Return the rules that remain, or None if the spec takes nothing away."""
+    """Return access rules that allow only what both the running service and the new `spec` allow.
+
+    Return None if `spec` takes no access away.
+    """
     model = type(previous.spec)
     rules = stated_field(model, spec, "access", previous.spec.access)
     if rules == previous.spec.access:
@@ -52,19 +58,25 @@ def _narrowed_access(previous: Service, spec: Any) -> tuple[AccessRule, ...] | N
 
 
 def stated_grants(spec: Any, previous: Sequence[Grant] = ()) -> tuple[Grant, ...]:
-    """Return the grants in the spec of a Store. An invalid one counts as removed."""
+    """Return the valid entries of `grants` in a Store's unvalidated spec.
+
+    An invalid entry is treated as removed. If the list itself is unreadable, return `previous`.
+    """
     stated = spec.get("grants", []) if isinstance(spec, Mapping) else None
     if not isinstance(stated, list):
         return tuple(previous)
     grants = []
-    for each in stated[:MAX_GRANTS]:
+    for grant in stated[:MAX_GRANTS]:
         with suppress(ValueError):
-            grants.append(Grant.model_validate(each))
+            grants.append(Grant.model_validate(grant))
     return tuple(grants)
 
 
 def common_access(previous: Sequence[AccessRule], stated: Sequence[AccessRule]) -> tuple[AccessRule, ...]:
-    """Return the rules for the calls that both expanded lists allow."""
+    """Return access rules that allow only the calls which both lists allow.
+
+    Roles and reserved words must already be expanded in both lists.
+    """
     rules = _common_rules(previous, stated, "principal", "methods", MAX_ACCESS_RULES, *ADMIT_NOBODY)
     return rules[:MAX_ACCESS_RULES]
 
@@ -82,7 +94,11 @@ def _common_domains(previous: Sequence[DomainAccess], stated: Sequence[DomainAcc
 def _common_rules(
     previous: Sequence[M], stated: Sequence[M], subject: str, objects: str, max_objects: int, nobody: M
 ) -> tuple[M, ...]:
-    """Intersect rules that each have one glob in the attribute `subject`, and several in `objects`."""
+    """Return rules that allow only what both lists of rules allow.
+
+    `subject` names the rule attribute with the glob for who is allowed, and `objects` the attribute with the globs for
+    what is allowed. `nobody` is the rule to return if nothing remains.
+    """
     if not (previous and stated) or tuple(previous) == (nobody,):
         return tuple(previous or stated)
     includes = _method_includes if objects == "methods" else _glob_includes
@@ -98,7 +114,10 @@ def _common_rules(
 
 
 def _glob_includes(wide: str, narrow: str) -> bool:
-    """Return whether a glob is certain to match all that another does. Only `*` can stand for a wildcard."""
+    """Return whether the glob `wide` certainly matches every name that the glob `narrow` matches.
+
+    A wildcard in `narrow` counts as covered only by a `*` in `wide`.
+    """
     if wide in (narrow, "*"):
         return True
     is_comparable = set(narrow).isdisjoint("*?[") or (set(wide).isdisjoint("?[") and "[" not in narrow)
@@ -106,7 +125,10 @@ def _glob_includes(wide: str, narrow: str) -> bool:
 
 
 def _method_includes(wide: str, narrow: str) -> bool:
-    """Like `_glob_includes`, but the name of a method also lies within the globs for its shorter forms."""
+    """Return whether the glob `wide` matches every gRPC method that the glob `narrow` matches.
+
+    A method's short names, `Service/Method` and `Method`, count as matches too.
+    """
     if narrow in WHOLE:
         return wide == narrow or _method_includes(wide, WHOLE[narrow])
     is_name = set(narrow).isdisjoint("*?") and "/" in narrow
@@ -114,7 +136,7 @@ def _method_includes(wide: str, narrow: str) -> bool:
 
 
 def _common(previous: Iterable[str], stated: Sequence[str], includes: Callable[[str, str], bool]) -> tuple[str, ...]:
-    """Return the patterns of either list that lie within one of the other."""
+    """Intersect two lists of patterns: keep each pattern that some pattern of the other list fully covers."""
     found = []
     for old in previous:
         is_kept = any(includes(new, old) for new in stated)
@@ -123,7 +145,7 @@ def _common(previous: Iterable[str], stated: Sequence[str], includes: Callable[[
 
 
 def _common_clients(previous: Sequence[str], stated: Sequence[str]) -> tuple[str, ...]:
-    return tuple(each for each in previous if each in stated)
+    return tuple(client for client in previous if client in stated)
 
 
 def _common_torrents(previous: TorrentList, stated: TorrentList) -> TorrentList:
@@ -133,13 +155,15 @@ def _common_torrents(previous: TorrentList, stated: TorrentList) -> TorrentList:
         denied = dict.fromkeys((*previous.info_hashes, *stated.info_hashes))
         return previous.model_copy(update={"info_hashes": tuple(denied)[:MAX_INFO_HASHES]})
     allowed, other = (previous, stated) if previous.mode is TorrentListMode.ALLOW else (stated, previous)
-    listed = {each.lower() for each in other.info_hashes}
-    kept = (each for each in allowed.info_hashes if (each.lower() in listed) == (other.mode is TorrentListMode.ALLOW))
+    listed = {info_hash.lower() for info_hash in other.info_hashes}
+    kept = (
+        entry for entry in allowed.info_hashes if (entry.lower() in listed) == (other.mode is TorrentListMode.ALLOW)
+    )
     return allowed.model_copy(update={"info_hashes": tuple(kept)})
 
 
 def _common_grants(previous: Sequence[Grant], stated: Sequence[Grant]) -> tuple[Grant, ...]:
-    by_place = {(each.namespace, each.virtual_host): each for each in stated}
+    by_place = {(grant.namespace, grant.virtual_host): grant for grant in stated}
     pairs = ((old, by_place.get((old.namespace, old.virtual_host))) for old in previous)
     return tuple(_common_grant(old, new) for old, new in pairs if new)
 
@@ -153,7 +177,7 @@ def _common_grant(previous: Grant, stated: Grant) -> Grant:
     for field in ("read", "write"):
         before = getattr(previous, field)
         usable = _common(before + previous.names, stated.names + getattr(stated, field), includes)
-        changes[field] = tuple(each for each in usable if each in before or not covers(names, each))[:MAX_PATTERNS]
+        changes[field] = tuple(name for name in usable if name in before or not covers(names, name))[:MAX_PATTERNS]
     return previous.model_copy(update=changes)
 
 

@@ -11,7 +11,10 @@ from forebay.api.model import Model
 
 
 def stated_field(model: type[Model], spec: Any, name: str, previous: Any) -> Any:
-    """Return the value that a spec gives to an attribute, or `previous` if that is invalid or uncertain."""
+    """Return the value of one field in a new, possibly invalid spec.
+
+    It returns `previous` if the value is invalid, or if the field is missing and may just be misspelled.
+    """
     if not isinstance(spec, Mapping):
         return previous
     field = model.model_fields[name]
@@ -20,7 +23,7 @@ def stated_field(model: type[Model], spec: Any, name: str, previous: Any) -> Any
             return _adapter(model, name).validate_python(spec[field.alias])
         return previous
     # An unknown field may be this one, misspelled.
-    is_omitted = spec.keys() <= {each.alias for each in model.model_fields.values()}
+    is_omitted = spec.keys() <= {known.alias for known in model.model_fields.values()}
     return field.get_default() if is_omitted else previous
 
 

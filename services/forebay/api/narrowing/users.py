@@ -1,4 +1,7 @@
-"""Narrows a StoreUser and its credentials."""
+"""Computes a StoreUser's logins and rights while a configuration change is rejected or paused.
+
+The user keeps only what both the old and the new settings allow.
+"""
 
 import re
 from collections.abc import Callable, Container
@@ -29,33 +32,47 @@ _CERTIFICATE = re.compile(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE
 
 Source = PasswordSource | PasswordFileSource | AuthoritySource
 Lookup = Callable[[SecretReference], str | None]
-"""Returns the value of a Secret key in the user's namespace, or None."""
+"""A function that returns the value of a Secret key in a StoreUser's namespace, or None if it is missing."""
 
 
 class UserNarrowing:
-    """Narrows one user. A replaced password applies, because it admits nobody new and the old one has to end."""
+    """Removes from a StoreUser the access that a rejected change of that user would have removed.
+
+    A changed password takes effect too, because the old password must stop working and no new user is admitted.
+    """
 
     def __init__(self, previous: StoreUser, spec: Any, previous_value: Lookup, stated_value: Lookup) -> None:
-        """`spec` may have any form. What is invalid stays as it was, also if `stated_value` raises `SecretError`."""
+        """Prepare to restrict the running user `previous` according to a new, possibly invalid `spec`.
+
+        The two lookups read the previous and the new values of Secrets. A field keeps its previous value if it is
+        invalid, or if `stated_value` raises `SecretError` for it.
+        """
         self._previous = previous
         self._spec = spec
         self._previous_value = previous_value
         self._stated_value = stated_value
         self.secret_name = f"narrowed-{sha256(previous.metadata.name.encode()).hexdigest()[:32]}"
-        """The Secret of this user alone that holds its changed values. Others may share the original Secrets."""
+        """The name of a generated Secret that holds this user's changed credentials.
+
+        The original Secrets are not modified, because other users may share them.
+        """
         self.secret: dict[str, str] = {}
-        """The values that `user` has added to it."""
+        """The content of the generated Secret that holds this user's changed credentials, by key."""
 
     def user(self, hosts: Container[str]) -> StoreUser | None:
-        """Return the user with the access that it keeps in these virtual hosts; None if it is another user now."""
+        """Return the user with only the access that both its previous and its new spec allow.
+
+        `hosts` are the virtual hosts in which it may keep permissions. Returns None if the new spec has another login
+        name or Store.
+        """
         before = self._previous.spec
         username = self._stated("username") or self._previous.metadata.name
         if username != self._previous.username or self._stated_store() != before.store_ref.name:
             return None
-        stated = {each.virtual_host: each for each in self._stated("permissions") if each.virtual_host in hosts}
-        kept = (each for each in before.permissions if each.virtual_host in stated)
+        stated = {grant.virtual_host: grant for grant in self._stated("permissions") if grant.virtual_host in hosts}
+        kept = (grant for grant in before.permissions if grant.virtual_host in stated)
         changes = {
-            "permissions": tuple(common_permission(each, stated[each.virtual_host]) for each in kept),
+            "permissions": tuple(common_permission(grant, stated[grant.virtual_host]) for grant in kept),
             "loopback_only": before.loopback_only or self._stated("loopback_only"),
             **self._tags(),
             **self._passwords(),
@@ -82,18 +99,18 @@ class UserNarrowing:
         if self._stated("rabbitmq_tags") == before.rabbitmq_tags:
             return {"tags": tags}
         # It widens the tags that can cover the whole Store, and restricts a user without those.
-        return {"tags": tags, "rabbitmq_tags": not any(each in STORE_WIDE_TAGS for each in tags)}
+        return {"tags": tags, "rabbitmq_tags": not any(tag in STORE_WIDE_TAGS for tag in tags)}
 
     def _passwords(self) -> dict[str, PasswordSource | None]:
         fields = (*FIRST_PASSWORDS, "second_password_from")
         sources = {field: getattr(self._previous.spec, field) for field in fields}
-        before = {field: each and self._previous_value(each.secret_ref) for field, each in sources.items()}
+        before = {field: source and self._previous_value(source.secret_ref) for field, source in sources.items()}
         stated = {field: self._value(self._stated(field), before[field]) for field in fields}
         if all(stated[field] for field in FIRST_PASSWORDS):  # Only one is allowed.
             stated |= {field: None for field in FIRST_PASSWORDS if not before[field]}
         changes: dict[str, PasswordSource | None] = {}
         for field, value in stated.items():
-            replaces = any(before[each] for each in (FIRST_PASSWORDS if field in FIRST_PASSWORDS else (field,)))
+            replaces = any(before[name] for name in (FIRST_PASSWORDS if field in FIRST_PASSWORDS else (field,)))
             if value is None or not (replaces or value in before.values()):
                 changes[field] = None
             elif value != before[field]:
@@ -111,9 +128,9 @@ class UserNarrowing:
         return before.model_copy(update={"revoked": revoked, "passwords_from": files, "ca_from": authority})
 
     def _password_files(self, before: Devices, stated: Devices) -> tuple[PasswordFileSource, ...] | None:
-        previous = tuple(self._previous_value(each.secret_ref) or "" for each in before.passwords_from or ())
+        previous = tuple(self._previous_value(source.secret_ref) or "" for source in before.passwords_from or ())
         fallbacks = chain(previous, repeat(""))
-        texts = tuple(self._value(each, next(fallbacks)) or "" for each in stated.passwords_from or ())
+        texts = tuple(self._value(source, next(fallbacks)) or "" for source in stated.passwords_from or ())
         if previous == texts:
             return before.passwords_from
         files = []
@@ -128,14 +145,14 @@ class UserNarrowing:
             return None
         previous = self._previous_value(before.secret_ref) or ""
         trusted = _CERTIFICATE.findall(previous)
-        wanted = {"".join(each.split()) for each in _CERTIFICATE.findall(self._value(stated, previous) or "")}
-        kept = [each for each in trusted if "".join(each.split()) in wanted]
+        wanted = {"".join(pem.split()) for pem in _CERTIFICATE.findall(self._value(stated, previous) or "")}
+        kept = [pem for pem in trusted if "".join(pem.split()) in wanted]
         if kept == trusted:
             return before
         return AuthoritySource(secret_ref=self._keep("authority", "\n".join(kept))) if kept else None
 
     def _value(self, source: Source | None, previous: str | None) -> str | None:
-        """Return the stated value of a source, or `previous` if that is not known."""
+        """Return the new value of a Secret reference, or `previous` if the new value cannot be read."""
         if source is None:
             return None
         try:
@@ -149,12 +166,15 @@ class UserNarrowing:
 
 
 def _implied(tags: tuple[UserTag, ...]) -> set[UserTag]:
-    return {implied for each in tags for implied in (each, *IMPLIED_TAGS.get(each, ()))}
+    return {implied for tag in tags for implied in (tag, *IMPLIED_TAGS.get(tag, ()))}
 
 
 @lru_cache(2)
 def _common_files(previous: tuple[str, ...], stated: tuple[str, ...]) -> tuple[str, ...]:
-    """Return each previous file with the devices that are still stated. Cached, because a rejection can last."""
+    """Return the previous password files, reduced to the devices that the new files still list.
+
+    Those devices get their new hashes. The result is cached, because a change can stay rejected for a long time.
+    """
     hashes: dict[str, str] = {}
     for text in stated:
         hashes |= parse_password_file(shorten_hashes(text)).hashes

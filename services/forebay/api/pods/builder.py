@@ -16,7 +16,10 @@ SPREAD = "topologySpreadConstraints"
 PLACEMENT = ("nodeSelector", "tolerations", "affinity", "priorityClassName", SPREAD)
 FIRST_UNPRIVILEGED_PORT = 1024
 SECRET_MODE_WITHOUT_GROUP = 0o444
-"""Without `fsGroup` the files belong to root's group, which the pod may not be in."""
+"""File mode of mounted Secrets in a pod without `fsGroup`.
+
+The files then belong to root's group, which the pod's user may not be in, so everyone must be able to read them.
+"""
 TEMPORARY = Volume("tmp", "/tmp", {"emptyDir": {"sizeLimit": "64Mi"}})  # noqa: S108 private to the pod
 CONTAINER_SECURITY = {
     "allowPrivilegeEscalation": False,
@@ -27,19 +30,19 @@ CONTAINER_SECURITY = {
 
 @dataclass(frozen=True)
 class PodBase:
-    """What a pod has before `spec.pod` is applied: Forebay's own metadata, and the chart's defaults."""
+    """The base settings of a pod, from Forebay and the Helm chart. A resource's `spec.pod` is applied on top."""
 
     labels: Mapping[str, str]
     selector: Mapping[str, str]
-    """The labels of the pods that the user's spread constraints count by default."""
+    """The labels for the `labelSelector` of a topology spread constraint in which the user has set none."""
     placement: Body
-    """Defaults for the fields in `PLACEMENT`."""
+    """Default values of the pod's scheduling fields, such as `nodeSelector` and `tolerations`."""
     identity: PodSecurityContext | None
     pull_policy: str
     pull_secrets: Sequence[str]
     annotations: Mapping[str, str] = field(default_factory=dict)
     authorities: Sequence[CaSource] = ()
-    """Private CAs to trust besides `spec.pod.caFrom`."""
+    """Private certificate authorities that the pod trusts, in addition to the user's `spec.pod.caFrom`."""
 
 
 def build_pod(
@@ -49,14 +52,17 @@ def build_pod(
     before: Sequence[ContainerSpec] = (),
     beside: Sequence[ContainerSpec] = (),
 ) -> Body:
-    """Build the `metadata` and `spec` of a pod. `before` are its init containers, and `beside` run with `main`."""
+    """Build the `metadata` and `spec` of a pod whose main container is `main`.
+
+    `before` lists the init containers, and `beside` lists the sidecar containers.
+    """
     identity = options.security_context or base.identity or DEFAULT_IDENTITY
-    specs = [_with_temporary_directory(each) for each in (*before, main, *beside)]
+    specs = [_with_temporary_directory(spec) for spec in (*before, main, *beside)]
     if authorities := [*filter(None, [options.ca_from]), *base.authorities]:
-        specs = [merging_container(main, authorities), *(trusting(each, options) for each in specs)]
-    containers = [_container(each, options, base.pull_policy) for each in specs]
+        specs = [merging_container(main, authorities), *(trusting(spec, options) for spec in specs)]
+    containers = [_container(spec, options, base.pull_policy) for spec in specs]
     main_position = len(containers) - len(beside) - 1
-    volumes = {volume.name: volume for each in reversed(specs) for volume in each.volumes if volume.source}
+    volumes = {volume.name: volume for spec in reversed(specs) for volume in spec.volumes if volume.source}
     labels, annotations = _azure_identity(specs)
     return {
         "metadata": {
@@ -66,7 +72,7 @@ def build_pod(
         "spec": {
             **non_empty(initContainers=containers[:main_position]),
             "containers": containers[main_position:],
-            "volumes": [_volume(each, identity) for each in volumes.values()],
+            "volumes": [_volume(volume, identity) for volume in volumes.values()],
             "securityContext": _pod_security(identity, (port.number for port in main.ports.values())),
             # By default, pods need neither an API token nor environment variables for every Service.
             "automountServiceAccountToken": False,
@@ -79,13 +85,16 @@ def build_pod(
 
 
 def counting(constraints: Iterable[Body], labels: Mapping[str, str]) -> list[Body]:
-    """Return spread constraints that count the pods with these labels, unless they have their own selector."""
-    return [{"labelSelector": {"matchLabels": labels}, **each} for each in constraints]
+    """Return topology spread constraints, each with a selector for `labels` unless it already has a selector."""
+    return [{"labelSelector": {"matchLabels": labels}, **constraint} for constraint in constraints]
 
 
 def _azure_identity(specs: Sequence[ContainerSpec]) -> tuple[Body, Body]:
-    """Return the labels and annotations that make Azure's webhook give a token only to the containers that need it."""
-    others = [each.name for each in specs if not each.storage.needs_azure_identity]
+    """Return the pod labels and annotations that enable Azure Workload Identity.
+
+    They make Azure's webhook give a token only to the containers that need one.
+    """
+    others = [spec.name for spec in specs if not spec.storage.needs_azure_identity]
     if len(others) == len(specs):
         return {}, {}
     annotations = non_empty(**{"azure.workload.identity/skip-containers": ";".join(others)})
@@ -129,7 +138,7 @@ def _environment(spec: ContainerSpec, options: PodOptions) -> Body:
 
 
 def _volume(volume: Volume, identity: PodSecurityContext) -> Body:
-    """Return an entry of a pod's `volumes` that a process with this identity can read."""
+    """Return a volume's entry in a pod spec. A Secret is made world-readable if the pod has no `fsGroup`."""
     for kind in ("secret", "projected"):
         if kind in volume.source and identity.fs_group is None:
             return {"name": volume.name, kind: {**volume.source[kind], "defaultMode": SECRET_MODE_WITHOUT_GROUP}}
@@ -152,7 +161,10 @@ def _pod_security(identity: PodSecurityContext, ports: Iterable[int]) -> Body:
 
 
 def _placement(base: PodBase, options: PodOptions) -> Body:
-    """Return the scheduling fields. Each one that the resource sets replaces the chart's default."""
+    """Return a pod's scheduling fields, such as `nodeSelector` and `tolerations`.
+
+    A field that is set in `options` replaces the Helm chart's default.
+    """
     fields = base.placement | options.given()
     fields[SPREAD] = counting(fields.get(SPREAD, ()), base.selector)
     return non_empty(**{name: fields.get(name) for name in PLACEMENT})

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from forebay.api.pods.fields import Body, non_empty
 
 SECRET_MODE = 0o440
-"""Root owns the files; the group of the pod's volumes reads them."""
+"""File mode of mounted Secrets. The files belong to root, and containers read them through the pod's `fsGroup`."""
 
 
 @dataclass(frozen=True)
@@ -17,7 +17,7 @@ class Volume:
     name: str
     path: str
     source: Body = field(default_factory=dict)
-    """The volume source for the pod spec; empty for a StatefulSet claim."""
+    """The volume's source in the pod spec, such as a Secret. Empty if a StatefulSet's claim template provides it."""
     read_only: bool = False
 
     @property
@@ -40,7 +40,10 @@ class StorageCredentials:
     secret: str = ""
     """The Secret whose keys become environment variables."""
     variables: Mapping[str, str] = field(default_factory=dict)
-    """Those that select a workload identity. The user's replace them."""
+    """Environment variables that make the storage client use the pod's cloud workload identity.
+
+    Variables that the user sets take precedence.
+    """
     needs_azure_identity: bool = False
 
 
@@ -57,12 +60,15 @@ class ContainerSpec:
     ports: Mapping[str, Port] = field(default_factory=dict)
     """Ports by name."""
     probes: Body = field(default_factory=dict)
-    """Probes by their field name in a container."""
+    """The container's health probes, keyed by their Kubernetes field name, such as `readinessProbe`."""
     variables: Mapping[str, str] = field(default_factory=dict)
-    """Environment variables. They replace the user's of the same name."""
+    """The container's environment variables. Each one overrides a user-defined variable of the same name."""
     storage: StorageCredentials = field(default_factory=StorageCredentials)
     reports_errors: bool = False
-    """Whether the pod's status gets the end of the log if the container fails without a report."""
+    """Whether Kubernetes copies the end of the container's log into the pod's status when it fails.
+
+    This happens only if the container wrote no termination message.
+    """
     runs_java: bool = False
 
 
@@ -77,7 +83,7 @@ def secret_volume(
 
 def merged_secrets_volume(name: str, path: str, secrets: Iterable[str]) -> Volume:
     """Describe one volume with the keys of several Secrets, which need not exist."""
-    sources = [{"secret": {"name": each, "optional": True}} for each in secrets]
+    sources = [{"secret": {"name": secret, "optional": True}} for secret in secrets]
     return Volume(name, path, {"projected": {"sources": sources, "defaultMode": SECRET_MODE}}, read_only=True)
 
 

@@ -7,11 +7,14 @@ from forebay.api.pods.fields import Body
 from forebay.api.v1alpha1.workload import PodSecurityContext
 
 ANNOTATION = "forebay.dev/pod-defaults"
-"""On the Secret of a team's StoreUser: those defaults as JSON, since a team cannot read the operator's settings."""
+"""The annotation that carries the chart's pod defaults on the Secret of a StoreUser from another namespace.
+
+`kubectl forebay` reads them there, because such users cannot read the operator's settings.
+"""
 
 
 def default_base(settings: Body, labels: Mapping[str, str]) -> PodBase:
-    """Describe a pod that is pulled, placed and identified like those of services."""
+    """Return base settings for a pod, with the image pull policy, scheduling and user IDs of Forebay's services."""
     identity = settings.get("podSecurityContext")
     return PodBase(
         labels=labels,

@@ -1,4 +1,4 @@
-"""Helps to build objects in the canonical form that the API server returns."""
+"""Helps to build Kubernetes objects without empty fields, which is the form that the API server returns."""
 
 from typing import Any, TypeAlias
 
@@ -7,5 +7,8 @@ Body: TypeAlias = dict[str, Any]
 
 
 def non_empty(**fields: Any) -> Body:
-    """Return the fields that have a value, leaving the others to the API server's defaults."""
+    """Return the keyword arguments as a dict, without the empty ones.
+
+    Kubernetes then applies its own defaults to the omitted fields.
+    """
     return {name: value for name, value in fields.items() if value}

@@ -1,4 +1,7 @@
-"""Makes containers trust private CAs. TLS libraries take only one file, so an init container merges them."""
+"""Makes a pod's containers trust private certificate authorities (CAs).
+
+TLS libraries read only one CA file, so an init container merges the private CAs with those of the system.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -10,13 +13,17 @@ from forebay.api.v1alpha1.workload import CaSource, PodOptions
 
 CONTAINER = "private-ca"
 PYTHON = "/opt/forebay/bin/python"
-"""The interpreter of both images."""
+"""The path of the Python interpreter in Forebay's service image and Spark image."""
 BUNDLES = Volume("ca-bundles", "/etc/forebay/ca-bundles", {"emptyDir": {"sizeLimit": "16Mi"}})
 JAVA_OPTIONS = "JDK_JAVA_OPTIONS"
 
 
 def merging_container(main: ContainerSpec, sources: Sequence[CaSource]) -> ContainerSpec:
-    """Describe the init container. It has the main one's resources, so it meets the same quotas at no extra cost."""
+    """Describe the init container that merges the private CAs with those of the system.
+
+    It gets the main container's requests and limits, so that it satisfies the same quotas without making the pod any
+    larger.
+    """
     volumes = [_source_volume(f"ca-{number}", source) for number, source in enumerate(sources)]
     files = (f"{volume.path}/{source.reference.key}" for volume, source in zip(volumes, sources, strict=True))
     command = (PYTHON, "-c", getsource(trust_store), BUNDLES.path, *files)
@@ -24,7 +31,10 @@ def merging_container(main: ContainerSpec, sources: Sequence[CaSource]) -> Conta
 
 
 def trusting(container: ContainerSpec, options: PodOptions) -> ContainerSpec:
-    """Return a container that uses the merged files. Python, Arrow, obstore and deltalake read the same variable."""
+    """Return a container that trusts the CA bundle which the init container has written.
+
+    Python, Arrow, obstore and deltalake all find it through `SSL_CERT_FILE`, and Java through its options.
+    """
     variables = {**container.variables, "SSL_CERT_FILE": f"{BUNDLES.path}/{trust_store.PEM_FILE}"}
     if container.runs_java:
         store = f"-Djavax.net.ssl.trustStore={BUNDLES.path}/{trust_store.JAVA_FILE}"
@@ -33,7 +43,11 @@ def trusting(container: ContainerSpec, options: PodOptions) -> ContainerSpec:
 
 
 def _source_volume(name: str, source: CaSource) -> Volume:
-    """Describe an optional volume: the init container reports a missing key, for which the kubelet would only wait."""
+    """Describe the volume that mounts a private CA from a Secret or ConfigMap.
+
+    The volume is optional, so that the init container reports a missing key. Otherwise the kubelet would just keep
+    waiting.
+    """
     reference = source.reference
     path = f"/etc/forebay/{name}/{reference.name}"
     if source.secret_ref:

@@ -15,7 +15,7 @@ JAVA_FILE = "bundle.p12"
 def read_certificates(file: Path) -> list[bytes]:
     """Return the PEM certificates in a file, without indentation, blank lines or other text."""
     found = re.findall(rb"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----", file.read_bytes())
-    return [re.sub(rb"\s*\n\s*", b"\n", each) + b"\n" for each in found]
+    return [re.sub(rb"\s*\n\s*", b"\n", pem) + b"\n" for pem in found]
 
 
 def system_certificates() -> list[bytes]:
@@ -24,7 +24,7 @@ def system_certificates() -> list[bytes]:
     if paths.cafile:
         return read_certificates(Path(paths.cafile))
     files = sorted(Path(paths.capath).glob("*.[0-9]")) if paths.capath else []
-    return [each for file in files if file.is_file() for each in read_certificates(file)]
+    return [pem for file in files if file.is_file() for pem in read_certificates(file)]
 
 
 def trusted_certificates(files: Iterable[Path]) -> list[bytes]:
@@ -54,7 +54,10 @@ def java_trust_store(certificates: Iterable[bytes]) -> bytes:
 
 
 def main(directory: Path, *files: Path) -> None:
-    """Write both files, or exit with an error."""
+    """Write the trusted CAs to a directory, as a PEM file and as a Java trust store.
+
+    Exit with an error if one of `files` is invalid.
+    """
     try:
         certificates = trusted_certificates(files)
     except ValueError as error:

@@ -100,7 +100,7 @@ class AnnouncerListeners(Model):
 
 
 class ClientSettings(Model):
-    """Values returned to BitTorrent clients, and limits on them."""
+    """Settings for the tracker's responses to BitTorrent clients, and limits on those clients."""
 
     rules: ClassVar[tuple[Rule, ...]] = (NotAbove("minInterval", "interval"), NotAbove("numwant", "maxNumwant"))
 
@@ -112,8 +112,9 @@ class ClientSettings(Model):
     Defaults to 15m, or to half of `interval` if that is below 15m.
     """
     upstream_wait: Annotated[timedelta, Duration("0s", "10s")] = timedelta(seconds=2)
-    """Maximum time for which a client's first announce waits for the forwarders, if they have not supplied any peers
-    for the torrent yet. 0s answers immediately.
+    """Maximum time that the response to a client's first announce waits for peers from upstream trackers.
+
+    It waits only if they have supplied no peers for the torrent yet. 0s answers immediately.
     """
     numwant: Annotated[int, Integer(0, 1000, "peers")] = 50
     """Number of peers returned to a client that does not request a number."""
@@ -154,7 +155,7 @@ class SwarmSettings(Model):
 
 
 class TorrentListMode(StrEnum):
-    """Interpretation of the torrent list."""
+    """Whether the torrent list is an allow list, a deny list, or ignored."""
 
     OFF = "off"
     """Track all torrents."""
@@ -165,7 +166,10 @@ class TorrentListMode(StrEnum):
 
 
 class TorrentListModeValue(ValueType):
-    """A `TorrentListMode`. It also accepts false, which is what kubectl and other YAML 1.1 readers make of `off`."""
+    """The value type of a field that holds a `TorrentListMode`.
+
+    It accepts false as `off`, because kubectl and other YAML 1.1 parsers convert an unquoted `off` to false.
+    """
 
     kind = "enum"
 
@@ -186,7 +190,7 @@ class TorrentListModeValue(ValueType):
         return str(value)
 
     def schema(self) -> dict[str, Any]:
-        """Return a schema without a type, because a structural schema has no other way to allow two."""
+        """Return a CRD schema that has no `type`, which is the only way to accept both a string and a boolean."""
         return {"x-kubernetes-preserve-unknown-fields": True, "enum": [*map(str, TorrentListMode), False]}
 
 
@@ -207,7 +211,7 @@ class QueueOverflow(StrEnum):
     DROP = "drop"
     """Refuse a client's first announce with a retry time; do not forward later ones."""
     SPILL = "spill"
-    """Queue the job in the Spill."""
+    """Keep the forwarding job in the Spill, the Redis server for overflow."""
 
 
 class Forwarding(Model):
@@ -216,17 +220,20 @@ class Forwarding(Model):
     queue_size: Annotated[int, Integer(10, 1_000_000, "jobs")] = 10_000
     """Maximum number of forwarding jobs queued in memory."""
     workers: Annotated[int, Integer(1, 1000, "workers")] = 10
-    """Number of permanent workers. Each runs one job at a time."""
+    """Number of workers that always run. Each forwards one announce at a time to an upstream tracker."""
     max_workers: Annotated[int, Integer(1, 2000, "workers")] | None = None
-    """Maximum number of workers under load. Defaults to twice `workers`."""
+    """Maximum number of workers that forward announces under load. Defaults to twice `workers`."""
     scale_threshold: Annotated[int, Integer(1, 100, "%")] = 60
     """Queue utilization at which workers are added, one per second. Extra workers are removed below 40%."""
     rate_limit_threshold: Annotated[int, Integer(1, 100, "%")] = 80
     """Queue utilization at which clients' first announces are rate limited."""
     rate_limit_per_second: Annotated[float, Number(0.1, 100_000, "")] = 100.0
-    """First announces accepted per second while rate limiting is active."""
+    """Number of clients' first announces that are accepted per second while rate limiting is active.
+
+    It is active once the queue reaches `rateLimitThreshold`.
+    """
     rate_limit_burst: Annotated[int, Integer(1, 1_000_000, "announces")] = 200
-    """Burst of first announces accepted while rate limiting is active."""
+    """Burst size of the rate limit on clients' first announces: the number that can be accepted at once."""
     throttle_threshold: Annotated[int, Integer(1, 100, "%")] = 60
     """Queue utilization at which each announce is sent to at most `throttleTop` forwarders."""
     throttle_top: Annotated[int, Integer(0, 10_000, "forwarders")] = 20
@@ -236,10 +243,11 @@ class Forwarding(Model):
     max_forwarders: Annotated[int, Integer(1, 10_000, "forwarders")] = 100
     """Maximum number of forwarders that receive one announce, chosen at random."""
     retry_period: Annotated[timedelta, Duration("1m", "24h")] = timedelta(minutes=5)
-    """Retry time returned to a client whose first announce is refused. It is sent in whole minutes."""
+    """Time after which a client should try again if its first announce is refused. It is sent in whole minutes."""
     suspension: Annotated[timedelta, Duration("1s", "24h")] = timedelta(minutes=5)
-    """Longest time between probes of a failing forwarder, and the suspension after an HTTP 429 response that specifies
-    no retry time.
+    """Longest time between attempts to reach a failing upstream tracker.
+
+    A tracker is also suspended for this long if it answers HTTP 429 without a retry time.
     """
     attempts: Annotated[int, Integer(1, 20, "requests")] = 5
     """Maximum number of attempts for a request that fails with a transient error."""
@@ -250,10 +258,10 @@ class Forwarding(Model):
     a failing forwarder is only suspended, and recovers automatically.
     """
     overflow: QueueOverflow = QueueOverflow.DROP
-    """Action when the job queue is full.
+    """Action when the queue of announces to forward is full.
 
-    `drop` refuses a client's first announce with a retry time and does not forward later ones. `spill` queues jobs in
-    the Spill, in order.
+    With `drop`, a client's first announce is refused with a retry time, and its later announces are not forwarded. With
+    `spill`, the announces wait in the Spill, in order.
     """
 
 
@@ -285,9 +293,9 @@ class AnnouncerSpec(ServiceSpec):
     """Custom certificate for the gRPC server. Clients of its CA are trusted in addition to those of the operator's CA.
     If omitted, the operator issues a certificate. Outside Kubernetes, use `--tls` instead."""
     spill_ref: Reference | None = None
-    """Spill that persists scheduled and pending jobs across restarts.
+    """Spill (Redis server) that keeps the announces that are yet to be forwarded across restarts.
 
-    If omitted, a restart discards them and clients' next announces recreate them.
+    If omitted, a restart discards these forwarding jobs, and the clients' next announces recreate them.
     """
     storage: AnnouncerStorage = AnnouncerStorage()
     """Disk storage for swarm snapshots."""
@@ -297,7 +305,7 @@ class AnnouncerSpec(ServiceSpec):
     An Announcer that runs in its own process refuses new clients when it nears this limit.
     """
     announces: ClientSettings = ClientSettings()
-    """Values returned to BitTorrent clients, and limits on them."""
+    """Settings for the tracker's responses to BitTorrent clients, and limits on those clients."""
     swarms: SwarmSettings = SwarmSettings()
     """Retention and size limits of the swarm table, which lists the peers of each torrent."""
     torrents: TorrentList = TorrentList()

@@ -127,7 +127,7 @@ class Job(StrEnum):
     COMPACT_OUTCOMES = "compact-outcomes"
     """Convert an Outfeed's outcome log to Parquet."""
     FEED_REPORT = "feed-report"
-    """Render an HTML report with plots from that Parquet data."""
+    """Render an HTML report with plots from the Parquet files that `compact-outcomes` wrote."""
     VERIFY_MESSAGES = "verify-messages"
     """Verify the articles that an Outfeed stores on disk."""
     ARCHIVE = "archive"
@@ -137,7 +137,7 @@ class Job(StrEnum):
     CONVERT_ARCHIVE = "convert-archive"
     """Convert a Store's Parquet archive to a Delta Lake table, in place."""
     BACKFILL = "backfill"
-    """Fill the typed columns of a table's earlier rows from their bodies."""
+    """Parse the message bodies of rows that are already archived, to fill their typed columns."""
 
 
 class TargetKind(StrEnum):
@@ -197,11 +197,11 @@ class Threshold(Model):
     rules: ClassVar[tuple[Rule, ...]] = (ExactlyOne(("size", "messages")),)
 
     size: Annotated[int, Size("1MB", "1TB")] | None = None
-    """Size at which a run starts.
+    """Amount of waiting data at which a run starts.
 
-    For `compact-spill`, it is the size of one backlog's entries that are not packed yet. An Outfeed's entries have
-    about 70 bytes each, and its packed entries count too while the backlog exceeds `limits`. For `archive`, it is the
-    size of the ready messages in one queue.
+    For `archive`, it is the size of the ready messages in one queue. For `compact-spill`, it is the size of one
+    backlog's entries that are not packed (compressed) yet. An Outfeed's entries have about 70 bytes each. While its
+    backlog exceeds `limits`, the packed entries count too.
 
     Whatever the size, `compact-spill` also runs when the Spill is three quarters full and a tenth of its memory can be
     packed. Such a run does not apply `limits`.
@@ -209,10 +209,10 @@ class Threshold(Model):
     messages: Annotated[int, Integer(1, 1_000_000_000, "messages")] | None = None
     """Number of ready messages in one queue at which a run starts. Only for `archive`."""
     gap: Annotated[timedelta, Duration("1m", "30d")] = timedelta(minutes=15)
-    """Minimum time from the start of any run to a run that the threshold triggers.
+    """Minimum time from the start of one run until the threshold may trigger another.
 
-    This prevents continuous runs when a backlog is still above the threshold after its compaction. A run that
-    applies `limits` does not wait for the gap of a run that did not.
+    This prevents continuous runs when a backlog is still above the threshold after its compaction. The wait is skipped
+    if the next run would apply `limits` and the previous one did not.
     """
 
 
@@ -222,11 +222,17 @@ class SpillLimits(Model):
     max_age: Annotated[timedelta, Duration("1m", "365d")] | None = None
     """Maximum age of an entry, measured from the article's arrival. Older entries are dropped. Unlimited if omitted."""
     max_size: Annotated[int, Size("4KB", "1TB")] | None = None
-    """Maximum size of one peer's entries before packing. The oldest beyond it are dropped. Unlimited if omitted."""
+    """Maximum size of one peer's backlog before compression.
+
+    Beyond it, the oldest entries are dropped. Unlimited if omitted.
+    """
 
 
 class AdditionalStore(Model):
-    """Another Store in the same namespace whose queues go to the same table."""
+    """A Store whose queues are archived to the same table as those of the Compaction's target Store.
+
+    It must be in the same namespace.
+    """
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("queues"),)
 
@@ -237,17 +243,20 @@ class AdditionalStore(Model):
 
 
 class ProtobufBodies(Model):
-    """The type of bodies that are protobuf messages."""
+    """The protobuf message type with which archived message bodies are decoded."""
 
     descriptor_set: Annotated[str, PlainText(MAX_INLINE_LENGTH)]
     """A FileDescriptorSet in base64, as from `protoc --include_imports --descriptor_set_out`."""
     message: Annotated[str, PlainText(253)]
     """Full name of the message, e.g. `shop.v1.Order`."""
     message_depth: Annotated[int, Integer(MIN_MESSAGE_DEPTH, MAX_MESSAGE_DEPTH, "levels")] | None = None
-    """Depth below which a new table without `bodySchema` stores messages as JSON text. Defaults to 8."""
+    """Number of levels of nested messages that get typed columns.
+
+    Deeper messages are stored as JSON text. It applies to a new table without `bodySchema`. Defaults to 8.
+    """
 
     def problems(self) -> Iterator[Problem]:
-        """Yield the error that keeps the message from being loaded."""
+        """Yield a validation error if the protobuf type cannot be loaded from the descriptor set."""
         try:
             load_message_type(self.descriptor_set.encode(errors="replace"), self.message)
         except ValueError as error:
@@ -258,7 +267,7 @@ _DELTA_FIELDS = ("bodySchema", "protobuf", "retention", "additionalStores")
 
 
 class ArchiveOptions(Model):
-    """The queues that `archive` moves to `output`, and the table that it writes."""
+    """Settings of the `archive` job, which moves messages from queues to the table at `output`."""
 
     rules: ClassVar[tuple[Rule, ...]] = (
         Distinct("queues"),
@@ -283,9 +292,12 @@ class ArchiveOptions(Model):
     Gaps are recorded and reported either way.
     """
     clear_gaps_until: Moment | None = None
-    """Clears the gaps that were found up to this time, so that they are no longer reported."""
+    """Time up to which recorded gaps are cleared, so that they are no longer reported.
+
+    A gap is a range of messages that the job found to be missing from the archive.
+    """
     include_replays: Flag | None = None
-    """Whether to archive the messages that a replay has published. Otherwise they are only counted."""
+    """Whether to archive messages that a `replay` job has published. Otherwise they are counted, but not stored."""
     format: TableFormat | None = None
     """Format of the archive: `delta` or `parquet`.
 
@@ -308,15 +320,14 @@ class ArchiveOptions(Model):
     event_time: Annotated[str, PlainText(253)] | None = None
     """`TIMESTAMP` or `DATE` column of `bodySchema` to partition by. Defaults to the time of receipt."""
     max_event_age: Annotated[timedelta, Duration("1d", "36500d")] | None = None
-    """How far an event time may lie before the message's receipt.
+    """Maximum time by which a row's `eventTime` may precede the time that its message was received.
 
-    A row with an earlier event time is partitioned by the time of receipt instead. Default: the table's setting, or
-    365d.
+    A row with an earlier event time is partitioned by the receive time instead. Default: the table's setting, or 365d.
     """
     max_event_lead: Annotated[timedelta, Duration("1d", "36500d")] | None = None
-    """How far an event time may lie after the message's receipt.
+    """Maximum time by which a row's `eventTime` may follow the time that its message was received.
 
-    A row with a later event time is partitioned by the time of receipt instead. Default: the table's setting, or 1d.
+    A row with a later event time is partitioned by the receive time instead. Default: the table's setting, or 1d.
     """
     drop_bodies: Flag | None = None
     """Whether to omit the raw bodies that fit `bodySchema`. Those messages cannot be replayed."""
@@ -332,7 +343,7 @@ class ArchiveOptions(Model):
 
     @property
     def table_format(self) -> TableFormat | None:
-        """The format that is set, or that other fields imply."""
+        """The archive's table format: `format` if it is set, else Delta if another field requires it, else None."""
         needs_delta = self.body_schema or self.protobuf or self.retention or self.additional_stores
         return self.format or (TableFormat.DELTA if needs_delta else None)
 
@@ -373,9 +384,9 @@ class BackfillOptions(Model):
     body_schema: Annotated[str, PlainText(MAX_SCHEMA_LENGTH)] | None = None
     """Columns to add to the table's schema or to correct, written as in `archive.bodySchema`."""
     protobuf: ProtobufBodies | None = None
-    """Type of protobuf bodies. Default: the table's setting, or JSON."""
+    """Protobuf type with which message bodies are decoded. Default: the table's setting, or JSON."""
     source_time_zone: Zone | None = None
-    """Time zone of the times in bodies that have no offset. Default: the table's setting, or UTC."""
+    """Time zone for timestamps in message bodies that lack a UTC offset. Default: the table's setting, or UTC."""
     columns: Annotated[Items[Annotated[str, PlainText(253)]], Field(max_length=100)] = ()
     """Columns to fill. Default: the columns in `bodySchema`, or all columns if that is omitted too."""
     allow_nulls: Flag | None = None
@@ -384,13 +395,13 @@ class BackfillOptions(Model):
     By default, the stored value is kept.
     """
     revert: Flag | None = None
-    """Whether the backfill may return to definitions that a later version of the table's schema has replaced."""
+    """Whether the backfill may restore an older definition of a column, which the table's schema has since replaced."""
     queues: Annotated[Items[QueueReference], Field(max_length=MAX_QUEUES)] = ()
     """Queues that the rows were archived from. All if omitted."""
     from_date: Day | None = None
-    """First partition, inclusive."""
+    """Date of the first table partition to fill, inclusive."""
     until_date: Day | None = None
-    """Last partition, exclusive."""
+    """Date at which filling stops. The table partition of this date is not filled."""
 
     def problems(self) -> Iterator[Problem]:
         """Yield the errors in the schema and the dates."""
@@ -420,17 +431,22 @@ class ReplayOptions(Model):
     queues: Annotated[Items[QueueReference], Field(max_length=MAX_QUEUES)] = ()
     """Queues that the messages were archived from. All if omitted."""
     from_time: Moment | None = None
-    """Earliest timestamp, inclusive."""
+    """Start of the time range to replay, inclusive. It applies to the time at which a message was received."""
     until_time: Moment | None = None
-    """Latest timestamp, exclusive."""
+    """End of the time range to replay, exclusive. It applies to the time at which a message was received."""
     where: Annotated[str, Text(r"^[^\x00]+$", "a Spark SQL condition", max_length=4096)] | None = None
     """Spark SQL condition on the archive's columns, e.g. `priority > 3`."""
     address: Address | None = None
     """Routing key to publish with. Defaults to each message's original routing key."""
     to_exchange: QueueReference | None = None
-    """Exchange to publish to. It is in each message's virtual host, unless it is written `HOST::NAME`."""
+    """Exchange to publish to, in each message's original virtual host.
+
+    To choose the virtual host, write `HOST::NAME`.
+    """
     to_queue: QueueReference | None = None
-    """The only queue to publish to. Its virtual host is chosen as for `toExchange`.
+    """Queue that receives all replayed messages, in each message's original virtual host.
+
+    To choose the virtual host, write `HOST::NAME`.
 
     It cannot be combined with `address` or `toExchange`.
     """
@@ -610,7 +626,10 @@ class CompactionSpec(Model):
     archive: ArchiveOptions | None = None
     """The queues to archive. Required for `archive`."""
     backfill: BackfillOptions | None = None
-    """The columns and rows to fill. Only for `backfill`. If omitted, all are filled by the table's schema."""
+    """Columns and archived rows that the `backfill` job fills.
+
+    Only for that job. If omitted, all are filled according to the table's schema.
+    """
     replay: ReplayOptions | None = None
     """The archive and the messages to publish from it. Required for `replay`."""
     output: Uri = f"{OUTFEED_DATA}/reports"
@@ -660,7 +679,10 @@ class CompactionSpec(Model):
 
     @property
     def archived_queues(self) -> dict[str, tuple[str, ...]]:
-        """The queues to archive by Store, the target first. Empty for other jobs."""
+        """The names of the queues to archive, by Store name, with the target Store first.
+
+        Empty unless the job archives.
+        """
         if self.archive is None:
             return {}
         others = {store.name: store.queues for store in self.archive.additional_stores or ()}
@@ -668,11 +690,11 @@ class CompactionSpec(Model):
 
     @property
     def location(self) -> str:
-        """The URI or the path that the job reads or writes."""
+        """The URI or path of the job's data: `replay.input` for a replay, and otherwise `output`."""
         return self.replay.input if self.replay else self.output
 
     def _cloud_problems(self) -> Iterator[Problem]:
-        """Yield what Azure and Google Cloud Storage cannot serve."""
+        """Yield an error for each setting that needs Parquet files, which are not supported on Azure or Google."""
         if self.job in (Job.COMPACT_OUTCOMES, Job.FEED_REPORT, Job.CONVERT_ARCHIVE):
             yield "output", f"can hold only Delta tables, and {self.job} needs Parquet files; use S3 or a volume"
         if self.archive and self.archive.format is TableFormat.PARQUET:
@@ -680,7 +702,10 @@ class CompactionSpec(Model):
 
     @model_validator(mode="after")
     def check_cloud(self) -> Self:
-        """Raise a validation error for a job that cannot run on its location. The operator reports it."""
+        """Raise a validation error if the job is not supported on Azure or Google, and its location is there.
+
+        The CRD does not check this, so the operator reports the error.
+        """
         if is_azure_or_google(self.location) and (problems := list(self._cloud_problems())):
             raise PydanticCustomError("rules", "{text}", error_context(problems))
         return self

@@ -44,7 +44,7 @@ MAX_DEVICE_RULES = 64
 MAX_DEVICE_PATTERNS = 16
 MAX_DEVICE_NETWORKS = 32
 DEVICE_NAME = "[A-Za-z0-9_-]{1,16}"
-"""A device's name is also its peer ID, which has at most 16 bytes."""
+"""Regular expression for a device name. The name is also the device's peer ID, so it is limited to 16 bytes."""
 PLACEHOLDER = "{device}"
 _PORT = "[1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]"
 _LETTERS = "A-Za-z0-9_?*-"
@@ -141,12 +141,12 @@ class DeviceKeySource(Model):
 
 
 class DeviceRule(Model):
-    """Devices, and the URIs that they may use."""
+    """An access rule that identifies a group of devices, and lists the URIs that they may use."""
 
     rules: ClassVar[tuple[Rule, ...]] = (ExactlyOne(("keysFrom", "networks")),)
 
     name: DeviceName
-    """Name of the rule. With `networks`, it is also the name of its devices."""
+    """Name of the rule. Devices that the rule admits through `networks` also get this name."""
     keys_from: DeviceKeySource | None = None
     """Source of the devices' names and keys. A device must use its name as its peer ID."""
     networks: Annotated[Items[SourceRange], Field(min_length=1, max_length=MAX_DEVICE_NETWORKS)] | None = None
@@ -155,14 +155,15 @@ class DeviceRule(Model):
     They are not authenticated, because an address can be forged. The first rule that contains an address applies.
     """
     publish: Annotated[Items[DevicePattern], Field(max_length=MAX_DEVICE_PATTERNS)] = ()
-    """URIs and patterns for which a device may publish, answer queries and declare tokens.
+    """URIs and patterns on which a device may publish, answer queries and declare liveliness tokens.
 
-    `{device}` stands for its name.
+    `{device}` stands for the device's name.
     """
     subscribe: Annotated[Items[DevicePattern], Field(max_length=MAX_DEVICE_PATTERNS)] = ()
-    """URIs and patterns for which a device may receive samples and history, send queries and see tokens.
+    """URIs and patterns that a device may read.
 
-    `{device}` stands for its name.
+    It may receive their samples and history, query them, and see their liveliness tokens. `{device}` stands for the
+    device's name.
     """
 
 
@@ -180,7 +181,10 @@ class Authentication(Model):
     tolerance: Annotated[timedelta, Duration("1s", "1h")] = timedelta(seconds=30)
     """Maximum clock skew between two nodes."""
     devices: Annotated[Items[DeviceRule], Field(max_length=MAX_DEVICE_RULES)] | None = None
-    """Peers that have an identity of their own, and may use only the listed URIs. Changes need no restart."""
+    """Access rules for devices: peers that have their own identity, and may use only certain URIs.
+
+    Changes need no restart.
+    """
 
 
 class CongestionPolicy(StrEnum):
@@ -233,10 +237,11 @@ class DeclaredResource(Model):
     """How long the publishing node retains recent samples for late subscribers that request `history`.
 
     `volatile` retains none. `transient` retains them while the resource has a publisher. `persistent` retains them
-    indefinitely, and across restarts if the node has a Spill. If omitted, nothing is advertised.
+    indefinitely, and across restarts if the node has a Spill. If omitted, the node advertises no durability to its
+    peers.
     """
     unicast: Flag = False
-    """Whether the resource allows at most one subscriber. Further subscribers are refused with a reason."""
+    """Whether only one subscriber may subscribe to this URI. Additional subscribers are refused with a reason."""
 
 
 class ConduitLimits(Model):
@@ -251,7 +256,10 @@ class ConduitLimits(Model):
     declarations: Annotated[int, Integer(16, 1_000_000, "declarations")] = 16_384
     """Maximum number of declarations stored per peer. Further declarations are refused."""
     pending_declarations: Annotated[int, Integer(1, 100_000, "declarations")] = 1024
-    """Maximum number of declarations in one transaction of a peer. Further declarations are refused."""
+    """Maximum number of declarations, such as subscriptions, that a peer may send in one transaction.
+
+    Any beyond this number are refused.
+    """
     resources: Annotated[int, Integer(1, 1_000_000, "resources")] = 10_000
     """Maximum number of resources and selections that gRPC clients can declare."""
     publishers: Annotated[int, Integer(1, 1_000_000, "publishers")] = 10_000
@@ -270,19 +278,28 @@ class ConduitLimits(Model):
     that is being read also has room for a burst.
     """
     queued_size: Annotated[int, Size("1KB", "16GiB")] = 64 * MEBIBYTE
-    """Total size of the samples queued for one gRPC subscriber at which its `slow` option applies."""
+    """Maximum total size of the samples queued for one gRPC subscriber.
+
+    Beyond it, the subscriber's `slow` option decides what happens.
+    """
     pulled_samples: Annotated[int, Integer(1, 100_000, "samples")] = 64
     """Maximum number of samples buffered for each pull or periodic subscriber. Older samples are dropped."""
     history: Annotated[int, Size("1KB", "1GiB")] = MEBIBYTE
     """Maximum total size of the recent samples of one resource that are retained for late-joining subscribers."""
     retained_samples: Annotated[int, Integer(1, 100_000, "samples")] = 100
-    """Number of recent samples retained for each transient or persistent resource, within `history`."""
+    """Number of recent samples that each transient or persistent resource retains for late subscribers.
+
+    `history` limits their total size.
+    """
     retained: Annotated[int, Size("1MiB", "256MiB")] = 64 * MEBIBYTE
-    """Maximum total size of the samples of all persistent resources. The least recently written are evicted."""
+    """Maximum total size of the samples that all persistent resources retain for late subscribers.
+
+    Beyond it, the least recently written are evicted.
+    """
     durable_subscriptions: Annotated[int, Integer(1, 512, "subscriptions")] = 64
     """Maximum number of durable subscriptions on each pod."""
     aside: Annotated[int, Size("64KiB", "4GiB")] = 16 * MEBIBYTE
-    """Maximum memory per publisher for samples that are waiting for the Spill or for window capacity."""
+    """Maximum memory per publisher for samples that wait to be written to the Spill, or for room in the send window."""
     socket_buffer: Annotated[int, Size("64KiB", "256MiB")] = 4 * MEBIBYTE
     """Requested size of the socket receive buffer. The operating system may grant less."""
 
@@ -389,8 +406,9 @@ class ConduitNodeSpec(ServiceSpec):
     limits: ConduitLimits = ConduitLimits()
     """Limits on peers, declarations and buffers."""
     offload_replies: Flag = False
-    """Whether acknowledgements and retransmissions are deferred to the next housekeeping run instead of being sent
-    immediately.
+    """Whether acknowledgements and retransmissions wait for the node's next periodic task.
+
+    Otherwise they are sent immediately.
     """
     memory: Annotated[int, Size("128MiB", "1TiB")] = GIBIBYTE
     """Memory limit of the container in Kubernetes."""

@@ -34,9 +34,9 @@ class Window(Model):
     size: Annotated[int, Size("256B", "256MiB")] = 16_384
     """Maximum size of unacknowledged samples, including their headers."""
     max_size: Annotated[int, Size("256B", "256MiB")] | None = None
-    """Size up to which the window grows to fill the link to another Forebay node.
+    """Size up to which the send window grows automatically, to use the full bandwidth to another Forebay node.
 
-    If omitted, it is 4 MiB, but a window whose `size` or `samples` is below the default does not grow.
+    If omitted, it is 4 MiB. However, a window whose `size` or `samples` is below the default then does not grow.
     """
     samples: Annotated[int, Integer(1, 1_000_000, "samples")] = 1600
     """Maximum number of unacknowledged samples.
@@ -44,7 +44,10 @@ class Window(Model):
     Must be below 8,192 with `numbers: standard`, and in a unicast conduit without `extras.longNumbers`.
     """
     drain_to: Annotated[float, Number(0, 1, "")] = 0.0
-    """Fraction of its size to which a full window must drain before it accepts samples again. 0 means empty."""
+    """Fraction of its size to which a full send window must drain before it accepts samples again.
+
+    With 0, it must become empty.
+    """
 
 
 class Conduit(Model):
@@ -55,17 +58,18 @@ class Conduit(Model):
     latency_budget: Annotated[timedelta, Duration("0s", "1m")] = timedelta(milliseconds=10)
     """Maximum time that a sample waits to be batched with others in one datagram. `0s` sends immediately.
 
-    Up to `10ms`, a sample waits only while earlier ones are in flight.
+    With a value of `10ms` or less, a sample waits only while earlier samples are in flight.
     """
     packet_size: Annotated[int, Integer(128, 65_507, "bytes")] = 1472
-    """Maximum size of a datagram. Only a message that cannot be fragmented exceeds `fillSize`."""
+    """Maximum size of a datagram. Datagrams normally stay within `fillSize`, unless a message cannot be fragmented."""
     # Omitted unless set, so that the digest of an existing node stays the same and its pods are not restarted.
     fill_size: Annotated[int, Integer(128, 65_507, "bytes")] | None = Field(
         default=None, exclude_if=lambda size: size is None
     )
-    """Size to which datagrams are filled, up to `packetSize`. Set it to 1472 to fill an Ethernet path over IPv4.
+    """Size up to which samples are batched into one datagram. It cannot exceed `packetSize`.
 
-    If omitted, it is 1,200 bytes, which crosses common tunnels, or `packetSize` if that is not the default.
+    If omitted, it is 1,200 bytes, which fits through common tunnels, unless `packetSize` is changed, which then
+    applies. Set it to 1472 to make full use of Ethernet with IPv4.
     """
     synch: SynchTiming = SynchTiming()
     """Timing of SYNCH messages, which request acknowledgements from peers."""
@@ -100,9 +104,9 @@ class SequenceNumberWidth(StrEnum):
     """Width of sequence numbers."""
 
     STANDARD = "standard"
-    """14 bits."""
+    """14-bit sequence numbers, as in all implementations of the zhe protocol."""
     LONG = "long"
-    """28 bits."""
+    """28-bit sequence numbers, for networks with long delays."""
 
 
 NumberLength = SequenceNumberWidth  # Former name, kept for compatibility.
@@ -133,7 +137,10 @@ class Extras(Model):
     liveliness: Flag = True
     """Whether liveliness tokens, which signal that their owner is alive, are supported."""
     queries: Flag = True
-    """Whether selections, bindings, queries and pulls are supported."""
+    """Whether queries, pull subscriptions, selections and bindings are supported.
+
+    A selection is a numeric ID for a URI pattern, and a binding is an additional ID.
+    """
     fragments: Fragments = Fragments()
     """Fragmentation of samples larger than a datagram."""
 

@@ -35,10 +35,10 @@ class FailurePolicy(Model):
     """Per-tracker overrides of the Announcer's retry and suspension settings."""
 
     suspension: Annotated[timedelta, Duration("1s", "24h")] | None = None
-    """Longest time between probes while the tracker fails, and the suspension after an HTTP 429 response that
-    specifies no retry time.
+    """Longest time between probes of the tracker while it is failing.
 
-    Defaults to the Announcer's setting.
+    Forwarding is also suspended for this long after an HTTP 429 response without a retry time. Defaults to the
+    Announcer's setting.
     """
     attempts: Annotated[int, Integer(1, 20, "requests")] | None = None
     """Maximum number of attempts for a request that fails with a transient error.
@@ -75,7 +75,7 @@ class ForwarderSpec(Model):
     timeout: Annotated[timedelta, Duration("1s", "5m")] = timedelta(seconds=30)
     """Timeout of one request, up to the end of the response."""
     pause: Flag = False
-    """Whether forwarding to this tracker is paused. Its pending jobs are retained for up to 3 hours."""
+    """Whether forwarding to this tracker is paused. Announces that wait for it are kept for up to 3 hours."""
     failure_policy: FailurePolicy = FailurePolicy()
     """Per-tracker overrides of the Announcer's retry and suspension settings."""
 

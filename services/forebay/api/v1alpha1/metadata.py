@@ -11,7 +11,10 @@ ApiVersion = Literal["forebay.dev/v1alpha1"]
 API_VERSION: ApiVersion = "forebay.dev/v1alpha1"
 
 BLANKS = r"\x00-\x20\x7f"
-"""Space and control characters, for a regex character class that means the same in Python and in Kubernetes."""
+"""The space and control characters, for use inside a regular expression's character class.
+
+Unlike the usual shorthand for white space, it means the same in Python and in Kubernetes.
+"""
 WORD = f"^[^{BLANKS}]+$"
 """Matches a non-empty string without spaces or control characters."""
 _OCTET = "(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
@@ -98,7 +101,7 @@ class StoreReference(Reference):
     @model_validator(mode="before")
     @classmethod
     def accept_reference(cls, value: Any) -> Any:
-        """Convert the plain `Reference` that programs may pass."""
+        """Accept a plain `Reference` object in place of a `StoreReference`, for Python programs that pass one."""
         return {"name": value.name} if type(value) is Reference else value
 
 

@@ -102,9 +102,9 @@ class OutfeedStorage(VolumeOptions):
     size: Annotated[int, Size("1GiB", "64TiB")] = 20 * GIBIBYTE
     """Size of the volume in Kubernetes."""
     log_limit: Annotated[int, Size("16MiB", "1TiB")] = GIBIBYTE
-    """Maximum size of the feed log, at about 100 bytes per article.
+    """Maximum size of the feed log, which records accepted articles on disk, at about 100 bytes each.
 
-    If the log reaches it while the Spill is unavailable or full, the service stops accepting articles. With
+    If the log reaches this size while the Spill is unavailable or full, the service stops accepting articles. With
     `whenFull: drop-oldest`, only the volume limits the log.
     """
     when_full: DiskFullPolicy = DiskFullPolicy.REFUSE

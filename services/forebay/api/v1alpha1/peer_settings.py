@@ -39,12 +39,13 @@ class Originators(Model):
     rules: ClassVar[tuple[Rule, ...]] = (HasPositivePattern("patterns"),)
 
     patterns: Annotated[Items[Pattern], Field(min_length=1)]
-    """Uwildmat patterns matched against the first word of the Injection-Info header, or else of X-Trace.
+    """Uwildmat patterns for the site that injected an article.
 
-    The last match decides, and the prefix `!` or `@` excludes.
+    The site is the first word of the Injection-Info header, or else of X-Trace. The last matching pattern decides. A
+    pattern with the prefix `!` or `@` excludes the article.
     """
     unnamed: Flag = False
-    """Whether to also send articles that name no originator."""
+    """Whether to also send articles whose headers do not say which site injected them."""
 
 
 class HashMethod(StrEnum):
@@ -66,7 +67,7 @@ class HashShare(Model):
     last: Annotated[int, Integer(1, 1_000_000, "")]
     """Last bucket of the range, inclusive."""
     modulus: Annotated[int, Integer(1, 1_000_000, "")]
-    """Total number of buckets."""
+    """Number of hash buckets into which articles are divided by their message-id."""
     offset: Annotated[int, Integer(0, 12, "bytes")] = 0
     """Byte offset of the 32 bits taken from the MD5 digest, counted from the least significant end."""
     method: HashMethod = HashMethod.MD5
@@ -78,10 +79,10 @@ class HashShare(Model):
 
 
 class HashRange(HashShare):
-    """One or more shares of articles, selected by message-id hash."""
+    """One or more ranges of message-id hashes. A peer is sent only the articles whose hash is in one of them."""
 
     further: Annotated[Items[HashShare], Field(max_length=50)] = ()
-    """Additional shares to send to the peer."""
+    """Additional ranges of message-id hashes whose articles are sent to the peer."""
 
 
 Host = Annotated[
@@ -152,13 +153,16 @@ class ConnectionScaling(StrEnum):
     """Method of scaling the number of connections up to `max`."""
 
     FREE = "free"
-    """Open connections whenever articles are waiting."""
+    """Open more connections, up to `max`, whenever articles are waiting to be sent."""
     RATE = "rate"
     """Keep an additional connection only if it increases throughput."""
     QUEUE = "queue"
     """Scale with the utilization of the in-memory queue."""
     BOTH = "both"
-    """Blend `queue` and `rate`, weighting `queue` by the peer's acceptance rate."""
+    """Combine the methods `queue` and `rate`.
+
+    The more of the offered articles the peer accepts, the more `queue` counts.
+    """
 
 
 class Connections(Model):
@@ -175,15 +179,19 @@ class Connections(Model):
     They are closed when idle, like any other. With 0, none is opened until there is an article to send.
     """
     growth: ConnectionScaling = ConnectionScaling.FREE
-    """Method of scaling up to `max`.
+    """Method of raising the number of connections up to `max`.
 
-    `free` adds connections on demand, `rate` only while they increase throughput, and `queue` by the utilization of the
-    in-memory queue. `both` blends `queue` and `rate` by the peer's acceptance rate.
+    `free` adds connections on demand. `rate` adds them only while that increases throughput. `queue` follows the
+    utilization of the in-memory queue. `both` combines `queue` and `rate`: the more of the offered articles the peer
+    accepts, the more `queue` counts.
     """
     low: Annotated[float, Number(0, 100, "%")] = 20.0
-    """Queue utilization below which the connection limit is lowered by one, with `growth` `queue` or `both`."""
+    """Queue utilization below which the connection limit is lowered by one.
+
+    Applies if `growth` is `queue` or `both`.
+    """
     high: Annotated[float, Number(0, 100, "%")] = 50.0
-    """Queue utilization above which the connection limit is raised by one, with `growth` `queue` or `both`."""
+    """Queue utilization above which the connection limit is raised by one. Applies if `growth` is `queue` or `both`."""
     filter: Annotated[float, Number(0, 0.999, "")] = 0.7
     """Smoothing factor for queue utilization: the weight of the previous second's value.
 
@@ -253,7 +261,7 @@ class Network(Model):
     bind: Annotated[Items[SourceAddress], Field(max_length=2)] = ()
     """Local source addresses: one IPv4 address, one IPv6 address, or both.
 
-    The kernel chooses for a family that has none.
+    If no address is listed for an IP version, the kernel chooses one.
     """
     family: Family = Family.ANY
     """IP address family used to reach the peer."""
@@ -296,9 +304,12 @@ class PeerBacklog(Model):
     Ordering requires `connections.max: 1`. By default new articles go first, and the backlog uses spare capacity.
     """
     rotate_bytes: Annotated[int, Size("1KB", "1GB")] = 10_000_000
-    """Size at which a backlog stream is closed and a new one started, provided that it is older than `rotateAge`."""
+    """Size at which the backlog's current Redis stream is closed and a new one is started.
+
+    The stream must also be older than `rotateAge`.
+    """
     rotate_age: Annotated[timedelta, Duration("1s", "1d")] = timedelta(minutes=5)
-    """Minimum time for which a backlog stream stays open."""
+    """Minimum time for which the backlog is appended to one Redis stream before a new one is started."""
     max_bytes: Annotated[int, Size("4KB", "1TB")] | None = None
     """Maximum size of the backlog's entries in the Spill, at about 70 bytes per article.
 
@@ -307,11 +318,14 @@ class PeerBacklog(Model):
     max_article_bytes: Annotated[int, Size("1MB", "64TiB")] | None = None
     """Maximum total size of the articles that are kept on disk for the peer, including dead letters.
 
-    Beyond it, dead letters and then the oldest articles are dropped, except for those in flight.
-    No limit if omitted.
+    Beyond it, dead letters are dropped first, and then the oldest articles. Articles that are being sent are not
+    dropped. No limit if omitted.
     """
     max_age: Annotated[timedelta, Duration("1m", "365d")] | None = None
-    """Maximum time since an article's arrival, not counting `delay`. Older ones are not sent. No limit if omitted."""
+    """Maximum age of an article that is still sent to the peer.
+
+    The age counts from its arrival, without the configured `delay`. No limit if omitted.
+    """
 
 
 class Deferral(Model):
@@ -323,7 +337,10 @@ class Deferral(Model):
     min_age: Annotated[timedelta, Duration("1s", "1d")] = timedelta(seconds=30)
     """Delay before deferred articles are offered again."""
     factor: Annotated[float, Number(1, 100, "")] = 1.0
-    """Multiplier applied to the delay each time the same articles are deferred again and no others are."""
+    """Factor by which the retry delay grows each time that the peer defers the same articles again.
+
+    The delay does not grow if the peer also defers other articles.
+    """
     longest: Annotated[timedelta, Duration("1s", "1d")] = timedelta(hours=1)
     """Maximum delay that `factor` can produce."""
     max_tries: Annotated[int, Integer(1, 65_535, "attempts")] | None = None
@@ -427,13 +444,16 @@ class PeerSettings(Model):
     posted to it.
     """
     control_groups: Flag = False
-    """Whether a control message is also sent if `groups` matches the group in which INN files it.
+    """Whether `groups` is also matched against the `control.*` pseudo-newsgroup of a control message.
 
-    That group is `control.cancel`, `control.checkgroups`, `control.newgroup` or `control.rmgroup`, or else `control`.
-    A `@` pattern that matches the message's own newsgroups still excludes it.
+    As in the news server INN, that is `control.cancel`, `control.checkgroups`, `control.newgroup` or `control.rmgroup`,
+    or else `control`. A `@` pattern that matches the message's own newsgroups still excludes it.
     """
     required_groups: Items[Pattern] = ()
-    """Newsgroup patterns of which an article must also match at least one. Ignored if empty."""
+    """A second newsgroup filter, in addition to `groups`.
+
+    An article must match at least one of these patterns. Ignored if empty.
+    """
     distributions: Items[Distribution] = ()
     """Distributions to send.
 
@@ -458,7 +478,7 @@ class PeerSettings(Model):
     No limit if omitted.
     """
     max_spread: Annotated[int, Integer(1, 1_000_000, "")] | None = None
-    """Maximum of the number of newsgroups plus the square of the number of followup newsgroups.
+    """Limit on crossposting: an article's newsgroups plus the square of its followup newsgroups must not exceed it.
 
     For example, 30 allows 5 newsgroups without Followup-To, or 29 with followups to one newsgroup. No limit if omitted.
     """
@@ -476,9 +496,10 @@ class PeerSettings(Model):
     originators: Originators | None = None
     """Filter on the site that injected an article. If omitted, all originators are allowed."""
     delay: Annotated[timedelta, Duration("0s", "30d")] = timedelta(0)
-    """Time to hold an article after its arrival, during which the peer may receive it from elsewhere.
+    """Time to wait after an article's arrival before it is offered to the peer.
 
-    Held articles stay in the Outfeed's feed log and count against its `storage.logLimit`.
+    Meanwhile, the peer may receive it from another server. Waiting articles stay in the Outfeed's on-disk feed log and
+    count against its `storage.logLimit`.
     """
     queue: Queue = Queue()
     """In-memory queue of articles for the peer."""

@@ -130,15 +130,15 @@ class RouterQueues(Model):
     low: Annotated[int, Size("1KB", "1GiB")] = 4 * MEBIBYTE
     """Low watermark. Below this size, senders are asked to resume (xon)."""
     limit: Annotated[int, Size("4KB", "4GiB")] = 64 * MEBIBYTE
-    """Hard limit.
+    """Maximum size of one send queue in memory.
 
-    Further messages go to the Spill. Without a Spill, messages that the sender retains until delivery are resent later,
-    and others are dropped and counted.
+    Messages that do not fit go to the Spill. Without a Spill, a message is resent later if its sender retains it until
+    delivery. Other messages are dropped and counted.
     """
 
 
 class LinkRetry(Model):
-    """How long a broken link may take to recover."""
+    """Retry settings that determine how long a broken connection between two routers may take to recover."""
 
     attempts: Annotated[int, Integer(1, 100, "attempts")] = 5
     """Number of intervals that a broken link has to recover before its messages are rerouted.
@@ -147,7 +147,10 @@ class LinkRetry(Model):
     ones are reported as `skal-outcome-unknown`. A link that is merely slow is not broken.
     """
     interval: Annotated[timedelta, Duration("10ms", "1m")] = timedelta(milliseconds=500)
-    """Length of one attempt. A broken link has `attempts` times `interval`, plus eight round trips, to recover."""
+    """Duration of one attempt to recover a broken link.
+
+    The total time allowed is `attempts` times `interval`, plus eight network round trips.
+    """
 
 
 class NameAccess(Model):
@@ -163,10 +166,13 @@ class NameAccess(Model):
 
 
 class DomainAccess(Model):
-    """A rule that allows principals to link as routers of a domain."""
+    """An access rule that says which certificate names may connect as routers of a domain."""
 
     domain: DomainGlob
-    """Domain or glob matched against the domain that the remote router claims."""
+    """Domain to which the rule applies, or a glob.
+
+    It is matched against the domain that a connecting router reports.
+    """
     principals: Annotated[Items[Principal], Field(min_length=1, max_length=MAX_NAMES)] = ("*",)
     """Names or globs matched against the remote router's certificate.
 
@@ -212,7 +218,7 @@ class RouterSpec(ServiceSpec):
     queues: RouterQueues = RouterQueues()
     """Limits of the in-memory send queue of each process and each linked router."""
     spill_ref: Reference | None = None
-    """Spill that stores messages beyond `queues.limit` and returns them in order.
+    """Spill (Redis server) that stores the messages that exceed `queues.limit`, and returns them in order.
 
     If omitted, such messages are resent later by their senders or dropped, as `queues.limit` describes.
     """
@@ -228,9 +234,9 @@ class RouterSpec(ServiceSpec):
     retry: LinkRetry = LinkRetry()
     """How long links within the domain and incoming links may take to recover when they break."""
     names: Annotated[Items[NameAccess], Field(max_length=MAX_RULES)] = ()
-    """Rules that restrict which thread names each principal can register. If empty, all names are allowed.
+    """Rules that restrict which thread (endpoint) names each principal can register.
 
-    A change also ends the threads that it no longer allows.
+    If empty, all names are allowed. After a change, registered threads whose names are no longer allowed are ended.
     """
     domains: Annotated[Items[DomainAccess], Field(max_length=MAX_RULES)] = ()
     """Rules that restrict which routers can link to this one, by domain, including its own.

@@ -34,7 +34,7 @@ class BackupStorage(ObjectStorage):
 
 
 class RestoreSource(Model):
-    """A backup in object storage."""
+    """The backup in object storage from which a new Store or Outfeed restores its data."""
 
     location: BackupLocation
     """The `spec.location` of the ScheduledBackup that wrote the backup."""
@@ -43,7 +43,9 @@ class RestoreSource(Model):
     backup: BackupName | None = None
     """Name of the backup, which must exist. Defaults to the latest one."""
     allow_empty: Flag = False
-    """Whether to start without data if there is no latest backup, so that one manifest both installs and recovers.
+    """Whether the service starts empty if the location has no backup yet.
+
+    One manifest then serves both for the first installation and for recovery.
 
     A mistyped path has no backups either, so remove this field once the first backup exists. An unreachable server or a
     missing bucket is always an error.
@@ -60,12 +62,16 @@ class BackupTarget(Model):
 
 
 class BackupRetention(Model):
-    """The backups to keep. One is deleted only if neither field keeps it, after a scheduled one has been verified."""
+    """Which backups to keep.
+
+    A backup is deleted only if neither `keepLast` nor `keepFor` keeps it. Deletion happens after a scheduled backup has
+    been verified.
+    """
 
     keep_last: Annotated[int, Integer(1, 10_000, "backups")] = 7
     """Number of most recent backups to keep, however old they are."""
     keep_for: Annotated[timedelta, Duration("1h", "3650d")] | None = None
-    """Time for which every backup is kept, however many there are."""
+    """Minimum time for which each backup is kept, even if there are more than `keepLast` backups."""
 
 
 class ScheduledBackupSpec(Model):
@@ -91,19 +97,19 @@ class ScheduledBackupSpec(Model):
     The credentials must allow listing, reading, writing and deleting objects.
     """
     exclusive: Flag = False
-    """Whether the location is reserved for the target, which is identified by its UID.
+    """Whether `location` accepts backups only from this Store or Outfeed, identified by its UID.
 
     Backups from a copy with the same name, as in a recovery drill, are then refused. If you delete and recreate the
     target, set `takeOverFrom`.
     """
     take_over_from: Writer | None = None
-    """ID of the previous writer of an exclusive location, which this resource replaces.
+    """ID of the previous owner of an exclusive backup location, from which this resource takes the location over.
 
-    Copy it from the error of the refused backup. The field implies `exclusive`. It can stay in the manifest, because it
-    applies to that writer only.
+    Copy the ID from the error of the refused backup. Setting it implies `exclusive`. It can stay in the manifest
+    afterward, because it permits a takeover only from that owner.
     """
     retention: BackupRetention = BackupRetention()
-    """The backups to keep. Deleting the resource deletes none."""
+    """How many backups are kept, and for how long. Deleting the ScheduledBackup does not delete its backups."""
     retries: Annotated[int, Integer(0, 20, "retries")] = 20
     """Number of times a failed backup is retried, with increasing delays."""
     deadline: Annotated[timedelta, Duration("1m", "7d")] = timedelta(hours=2)
@@ -113,7 +119,7 @@ class ScheduledBackupSpec(Model):
 
     @property
     def is_exclusive(self) -> bool:
-        """Whether `exclusive` is set or implied."""
+        """Whether the backup location is reserved for one target, because `exclusive` or `takeOverFrom` is set."""
         return self.exclusive or self.take_over_from is not None
 
 
@@ -134,13 +140,16 @@ class LastBackup(Model):
     """The most recent verified backup."""
 
     time: Timestamp
-    """Time at which its run was created. It has everything that was confirmed and undelivered then."""
+    """Time at which the backup's run was created.
+
+    The backup has every message that was confirmed but not yet delivered at that time.
+    """
     name: BackupName | None = None
     """Its name, for `spec.restoreFrom.backup`. Absent if the pod was deleted before its result was read."""
     location: BackupLocation | None = None
-    """The location that it was written to, for `spec.restoreFrom.location`. Absent if `name` is."""
+    """Location of the backup, for use in `spec.restoreFrom.location`. Absent whenever `name` is absent."""
     bytes: Count | None = None
-    """Size of the archive."""
+    """Size of the backup archive, in bytes."""
 
 
 class ScheduledBackupStatus(Status):

@@ -10,7 +10,7 @@ from forebay.api.rules import ClusterRule, Transition
 from forebay.api.values import MAX_MAP_ENTRIES, Integer, PlainText, StringMap
 
 Key = Annotated[str, PlainText(317)]
-"""A label key: a prefix of up to 253 characters, a slash and a name."""
+"""A Kubernetes label key, such as `example.com/zone`. The prefix before the slash has up to 253 characters."""
 Word = Annotated[str, PlainText(253)]
 Weight = Annotated[int, Integer(1, 100, "")]
 Count = Annotated[int, Integer(1, 2**31 - 1, "")]
@@ -25,7 +25,7 @@ VALUES_FIT_OPERATOR = ClusterRule(
 
 
 class LabelOperator(StrEnum):
-    """Operator of a label requirement."""
+    """How a label selector compares a label with a list of values."""
 
     IN = "In"
     NOT_IN = "NotIn"
@@ -63,7 +63,7 @@ class LabelSelector(Model):
     match_labels: Labels | None = None
     """Labels that must have these values."""
     match_expressions: Annotated[Items[LabelRequirement], Field(max_length=MAX_MAP_ENTRIES)] = ()
-    """Conditions on labels."""
+    """Conditions that an object's labels must meet."""
 
 
 class NodeRequirement(Model):
@@ -83,9 +83,9 @@ class NodeSelectorTerm(Model):
     """Selects the nodes that meet all conditions."""
 
     match_expressions: Annotated[Items[NodeRequirement], Field(max_length=MAX_MAP_ENTRIES)] = ()
-    """Conditions on labels."""
+    """Conditions that a node's labels must meet."""
     match_fields: Annotated[Items[NodeRequirement], Field(max_length=MAX_MAP_ENTRIES)] = ()
-    """Conditions on fields."""
+    """Conditions that a node's fields, such as `metadata.name`, must meet."""
 
 
 class NodeSelector(Model):
@@ -99,13 +99,13 @@ class PreferredNodes(Model):
     """Nodes that the scheduler prefers."""
 
     weight: Weight
-    """Weight of this preference relative to the others."""
+    """Weight of this node preference. The scheduler favors nodes with a higher total weight."""
     preference: NodeSelectorTerm
     """Selector of the preferred nodes."""
 
 
 class NodeAffinity(Model):
-    """Rules about nodes."""
+    """Rules for the nodes on which a pod must or should be scheduled."""
 
     required_during_scheduling_ignored_during_execution: NodeSelector | None = None
     """Selector of the nodes that the pod must run on."""
@@ -114,7 +114,7 @@ class NodeAffinity(Model):
 
 
 class PodAffinityTerm(Model):
-    """The topology domains in which certain pods run."""
+    """Selects other pods, and the topology domain, such as a node or zone, that this pod should share or avoid."""
 
     topology_key: Key
     """The node label that defines a domain."""
@@ -131,7 +131,7 @@ class PodAffinityTerm(Model):
 
 
 class WeightedPodAffinityTerm(Model):
-    """A preference about other pods."""
+    """A preferred pod affinity or anti-affinity rule, with its weight."""
 
     weight: Weight
     """Weight of this preference relative to the others."""
@@ -140,21 +140,21 @@ class WeightedPodAffinityTerm(Model):
 
 
 class PodAffinity(Model):
-    """Rules about other pods."""
+    """Rules that schedule a pod near other pods, or away from them for anti-affinity."""
 
     required_during_scheduling_ignored_during_execution: Items[PodAffinityTerm] = ()
-    """Rules that must hold."""
+    """Rules that a node must satisfy for the pod to be scheduled on it."""
     preferred_during_scheduling_ignored_during_execution: Items[WeightedPodAffinityTerm] = ()
-    """Rules that should hold."""
+    """Rules that the scheduler tries to satisfy, but may violate."""
 
 
 class Affinity(Model):
-    """Scheduling rules."""
+    """Node affinity, pod affinity and pod anti-affinity, as in a Pod."""
 
     node_affinity: NodeAffinity | None = None
-    """Nodes to run on."""
+    """Node affinity rules, as in a Pod."""
     pod_affinity: PodAffinity | None = None
-    """Pods to run near."""
+    """Pod affinity rules, as in a Pod."""
     pod_anti_affinity: PodAffinity | None = None
     """Pod anti-affinity rules, as in a Pod."""
 
@@ -192,7 +192,7 @@ class Toleration(Model):
     )
 
     key: Key | None = None
-    """The key of the taint. Default: any."""
+    """Key of the node taint to tolerate. Default: any."""
     operator: TolerationOperator | None = None
     """Relationship between the taint's value and `value`. Default: `Equal`."""
     value: Word | None = None
@@ -211,7 +211,7 @@ class UnsatisfiableAction(StrEnum):
 
 
 class InclusionPolicy(StrEnum):
-    """Whether a property of nodes limits the domains of a spread constraint."""
+    """Whether a topology spread constraint honors or ignores node affinity or node taints."""
 
     HONOR = "Honor"
     IGNORE = "Ignore"
@@ -221,7 +221,7 @@ class TopologySpreadConstraint(Model):
     """Spreads pods over topology domains."""
 
     max_skew: Count
-    """The largest difference between the numbers of pods in two domains."""
+    """Maximum allowed difference between the pod counts of two topology domains, such as zones."""
     topology_key: Key
     """The node label that defines a domain."""
     when_unsatisfiable: UnsatisfiableAction
@@ -231,7 +231,7 @@ class TopologySpreadConstraint(Model):
     match_label_keys: Items[Key] = ()
     """Labels whose values must equal those of this pod."""
     min_domains: Count | None = None
-    """The minimum number of domains."""
+    """Minimum number of topology domains, such as zones, to spread the pods over."""
     node_affinity_policy: InclusionPolicy | None = None
     """Whether only nodes that match the pod's node affinity count."""
     node_taints_policy: InclusionPolicy | None = None

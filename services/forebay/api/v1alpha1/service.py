@@ -50,23 +50,23 @@ class HealthListener(Model):
 
 
 class ServerTls(Model):
-    """A custom certificate, which the operator has not issued."""
+    """A server certificate that you supply, as opposed to one that the operator issues."""
 
     secret_ref: NamedSecret
     """Secret with the keys `tls.crt`, `tls.key` and, optionally, `ca.crt`. Only used in Kubernetes."""
     ca_secret_ref: CaReference | None = None
-    """Secret with the CAs of the server's certificate and of trusted clients.
+    """Secret with the CAs that issued the server's certificate and the certificates of trusted clients.
 
-    Defaults to `ca.crt` of `secretRef`. A self-signed certificate needs neither.
+    Defaults to `ca.crt` of `secretRef`. With a self-signed server certificate, both may be omitted.
     """
     trust_clients: Flag | None = None
-    """Whether the certificate replaces the operator's, so that its CAs can issue any client's name. Default: true.
+    """Whether the custom certificate fully replaces the one from the operator. Default: true.
 
-    If false, the service presents it only to clients that ask for one of its external DNS names, and accepts only
-    client certificates from the operator.
+    If true, its CAs are trusted for client certificates with any name. If false, the service presents it only to
+    clients that ask for one of its external DNS names, and accepts only client certificates from the operator.
     """
 
     @property
     def replaces_own(self) -> bool:
-        """Whether the service has no certificate from the operator."""
+        """Whether the custom certificate fully replaces the one that the operator would issue to the service."""
         return self.trust_clients is not False

@@ -47,22 +47,25 @@ class StoreSource(Model):
 
     @property
     def target(self) -> str:
-        """What the shovel uses at the service, for display."""
+        """A label for the queue, subscription or other target that the shovel uses within the service."""
         return f"queue {self.queue}"
 
     @property
     def methods(self) -> tuple[str, ...]:
-        """The gRPC methods that the shovel calls."""
+        """Names of the gRPC methods that the shovel calls on the source Store."""
         return "Consume", "GetQueue"
 
 
 class NewSubscription(Model):
-    """A durable subscription to create. Deleting the Shovel does not delete it."""
+    """Settings of the durable subscription that a Shovel creates on its source ConduitNode.
+
+    The subscription remains when the Shovel is deleted.
+    """
 
     uri: ResourceUri
     """URI or pattern to subscribe to. It cannot change while the subscription exists."""
     max_samples: Annotated[int, Integer(1, 10_000_000, "samples")] | None = None
-    """Maximum unacknowledged samples, at which publishers are blocked.
+    """Maximum number of unacknowledged samples in the subscription. At this limit, publishers are blocked.
 
     If omitted, a new subscription gets 100,000, and an existing one keeps its limit.
     """
@@ -72,9 +75,10 @@ class NewSubscription(Model):
     If omitted, a new subscription gets 32 MiB, and an existing one keeps its limit.
     """
     max_stored_bytes: Annotated[int, Size("1KB", "1TiB")] | None = None
-    """Maximum size in Redis, where a Compaction makes room for more samples.
+    """Maximum memory that the subscription may use in Redis. A Compaction compresses its samples, so that more fit.
 
-    If a new subscription is given only this limit, the other two do not apply. If omitted, an existing one keeps it.
+    If a new subscription is given only this limit, the defaults of `maxSamples` and `maxBytes` do not apply. If
+    omitted, an existing subscription keeps its limit.
     """
 
 
@@ -90,37 +94,46 @@ class ConduitSource(Model):
     create: NewSubscription | None = None
     """Creates the subscription if it does not exist. If omitted, the shovel waits until it does."""
     replica: Annotated[int, Integer(0, 15, "")] = 0
-    """In Kubernetes, the number of the pod whose subscription is read. Each pod has its own subscriptions."""
+    """Ordinal of the ConduitNode's pod whose subscription is read, in Kubernetes.
+
+    Each pod has its own subscriptions.
+    """
 
     @property
     def target(self) -> str:
-        """What the shovel uses at the service, for display."""
+        """A label for the queue, subscription or other target that the shovel uses within the service."""
         return f"subscription {self.subscription}"
 
     @property
     def methods(self) -> tuple[str, ...]:
-        """The gRPC methods that the shovel calls."""
+        """Names of the gRPC methods that the shovel calls on the source ConduitNode."""
         return "Consume", "Acknowledge", "GetSubscription", *(["CreateSubscription"] if self.create else [])
 
 
 class RouterSource(Model):
-    """A thread that the shovel registers with a Router."""
+    """A Router as a shovel's source.
+
+    The shovel registers a thread (a named endpoint), and moves the messages that are sent to it.
+    """
 
     kind: ClassVar[str] = "Router"
 
     name: ServiceName
     """Name of the Router."""
     thread: ThreadName
-    """Name of the thread. Senders get their receipts once the destination has confirmed."""
+    """Name under which the shovel receives messages from the Router.
+
+    A sender gets its delivery receipt once the shovel's destination has confirmed the message.
+    """
 
     @property
     def target(self) -> str:
-        """What the shovel uses at the service, for display."""
+        """A label for the queue, subscription or other target that the shovel uses within the service."""
         return f"thread {self.thread}"
 
     @property
     def methods(self) -> tuple[str, ...]:
-        """The gRPC methods that the shovel calls."""
+        """Names of the gRPC methods that the shovel calls on the source Router."""
         return ("Attach",)
 
 
@@ -141,7 +154,7 @@ class RemoteStore(Model):
 
 
 class StoreDestination(Model):
-    """A Store, to which messages are published by routing key, to an exchange, or to one queue."""
+    """A Store as a shovel's destination. Messages are published by routing key, to an exchange, or to one queue."""
 
     kind: ClassVar[str] = "Store"
     rules: ClassVar[tuple[Rule, ...]] = (
@@ -157,11 +170,11 @@ class StoreDestination(Model):
     address: Address | None = None
     """Routing key to publish with.
 
-    By default, each message keeps its own routing key. A router message uses its name, and a conduit sample uses its
-    URI with dots for slashes.
+    By default, a Store's message keeps its own routing key. A Router's message uses its name. A conduit sample uses its
+    URI, with slashes replaced by dots.
     """
     exchange: AmqpName | None = None
-    """Exchange to publish to. It is in the virtual host of the source queue, unless it has the form `HOST::NAME`.
+    """Exchange to publish to, in the virtual host of the source queue. To choose the virtual host, write `HOST::NAME`.
 
     Default: `amq.topic` in the virtual host `/`.
     """
@@ -173,7 +186,7 @@ class StoreDestination(Model):
 
     @property
     def target(self) -> str:
-        """What the shovel uses at the service, for display."""
+        """A label for the queue, subscription or other target that the shovel uses within the service."""
         if self.queue:
             return f"queue {self.queue}"
         address = f"address {self.address}" if self.address else "each message's address"
@@ -181,12 +194,12 @@ class StoreDestination(Model):
 
     @property
     def methods(self) -> tuple[str, ...]:
-        """The gRPC methods that the shovel calls."""
+        """Names of the gRPC methods that the shovel calls on the destination Store."""
         return ("Publish",)
 
 
 class DeadLetterDestination(StoreDestination):
-    """The Store address or queue that receives undeliverable messages."""
+    """The routing key or queue of a Store to which a shovel sends the messages that it cannot deliver."""
 
     rules: ClassVar[tuple[Rule, ...]] = (*StoreDestination.rules, AtLeastOne(("address", "queue")))
 
@@ -195,7 +208,7 @@ class DeadLetterDestination(StoreDestination):
 
 
 class ConduitDestination(Model):
-    """A URI of a ConduitNode."""
+    """A ConduitNode as a shovel's destination. The shovel publishes each message as a sample to one URI."""
 
     kind: ClassVar[str] = "ConduitNode"
 
@@ -204,21 +217,25 @@ class ConduitDestination(Model):
     uri: ExactUri
     """URI to publish reliable samples to. The shovel waits while it has no subscriber."""
     durable: bool = False
-    """Whether a durable subscription must store the samples. Otherwise, any subscriber is enough."""
+    """Whether a sample counts as delivered only if a durable subscription stores it.
+
+    If false, any subscriber is enough.
+    """
     skip_suspended: bool = False
     """Whether to stop waiting for a suspended peer once another subscription has the samples.
 
-    The node counts what that peer misses as lost. A gateway is still awaited.
+    A peer is suspended while it is unreachable, but may still resume its session. The node counts the samples that it
+    misses as lost. The shovel still waits for a gateway, which is a node that stores durable subscriptions.
     """
 
     @property
     def target(self) -> str:
-        """What the shovel uses at the service, for display."""
+        """A label for the queue, subscription or other target that the shovel uses within the service."""
         return f"URI {self.uri}"
 
     @property
     def methods(self) -> tuple[str, ...]:
-        """The gRPC methods that the shovel calls."""
+        """Names of the gRPC methods that the shovel calls on the destination ConduitNode."""
         return "Attach", "DeclarePublisher", "GetPublisher", "Publish", "DrainPublisher", "Undeclare"
 
 
@@ -231,24 +248,24 @@ class RouterDestination(Model):
     name: ServiceName
     """Name of the Router."""
     thread: Recipient | None = None
-    """Thread that gets every message."""
+    """Name of the Router thread (endpoint) to which every message is sent."""
     group: Recipient | None = None
     """Load-balanced group, of which one member gets each message."""
     message_name: Annotated[str, Text(WORD, "a name without spaces")] | None = None
-    """Name of the messages.
+    """Name that each message is given when it is sent to the Router.
 
-    By default, a Store's message uses its routing key, a router message keeps its name, and a conduit sample uses its
-    URI with dots for slashes.
+    By default, a Store's message uses its routing key, and a Router's message keeps its name. A conduit sample uses its
+    URI, with slashes replaced by dots.
     """
 
     @property
     def target(self) -> str:
-        """What the shovel uses at the service, for display."""
+        """A label for the queue, subscription or other target that the shovel uses within the service."""
         return f"thread {self.thread}" if self.thread else f"group {self.group}"
 
     @property
     def methods(self) -> tuple[str, ...]:
-        """The gRPC methods that the shovel calls."""
+        """Names of the gRPC methods that the shovel calls on the destination Router."""
         return ("Attach",)
 
 
@@ -262,12 +279,12 @@ class OutfeedDestination(Model):
 
     @property
     def target(self) -> str:
-        """What the shovel uses at the service, for display."""
+        """A label for the queue, subscription or other target that the shovel uses within the service."""
         return "articles"
 
     @property
     def methods(self) -> tuple[str, ...]:
-        """The gRPC methods that the shovel calls."""
+        """Names of the gRPC methods that the shovel calls on the destination Outfeed."""
         return ("Offer",)
 
 
@@ -277,7 +294,7 @@ Endpoint: TypeAlias = SourceEndpoint | DestinationEndpoint
 
 
 class ShovelSource(Model):
-    """Where messages come from."""
+    """The service from which a shovel reads messages. Exactly one field must be set."""
 
     rules: ClassVar[tuple[Rule, ...]] = (ExactlyOne(("store", "conduit", "router")),)
 
@@ -290,33 +307,36 @@ class ShovelSource(Model):
 
     @property
     def endpoint(self) -> SourceEndpoint:
-        """The field that is set."""
-        return next(each for each in (self.store, self.conduit, self.router) if each)
+        """The configured source: whichever of `store`, `conduit` and `router` is set."""
+        return next(endpoint for endpoint in (self.store, self.conduit, self.router) if endpoint)
 
     @property
     def virtual_host(self) -> str:
-        """The virtual host of the messages. Those of other services have the default one."""
+        """The virtual host of the source queue, or the default virtual host if the source is not a Store."""
         return split(self.store.queue)[0] if self.store else DEFAULT_HOST
 
 
 class ShovelDestination(Model):
-    """Where messages go."""
+    """The service to which a shovel delivers messages. Exactly one field must be set."""
 
     rules: ClassVar[tuple[Rule, ...]] = (ExactlyOne(("store", "conduit", "router", "outfeed")),)
 
     store: StoreDestination | None = None
     """A Store, to which messages are published by routing key, to an exchange, or to one queue."""
     conduit: ConduitDestination | None = None
-    """A URI of a ConduitNode."""
+    """A ConduitNode, on which each message is published as a sample to one URI."""
     router: RouterDestination | None = None
-    """A thread or group of a Router. The shovel sends as the thread `shovel.NAME`."""
+    """A Router, which delivers the messages to a thread (a named endpoint) or a group of threads.
+
+    The sender's name is `shovel.NAME`.
+    """
     outfeed: OutfeedDestination | None = None
     """An Outfeed. Each message body must be an article with CRLF line endings."""
 
     @property
     def endpoint(self) -> DestinationEndpoint:
-        """The field that is set."""
-        return next(each for each in (self.store, self.conduit, self.router, self.outfeed) if each)
+        """The configured destination: whichever of `store`, `conduit`, `router` and `outfeed` is set."""
+        return next(endpoint for endpoint in (self.store, self.conduit, self.router, self.outfeed) if endpoint)
 
 
 class ShovelGrpcListener(GrpcListener):
@@ -360,8 +380,10 @@ class ShovelSpec(ServiceSpec):
     If omitted, the shovel stops at such a message and retries it.
     """
     max_hops: Annotated[int, Integer(1, 1000, "Shovels")] = 16
-    """Number of Shovels that a message may pass, including this one. Beyond it the message is undeliverable, which ends
-    a cycle. The count travels in the header `x-shovel-hops`."""
+    """Maximum number of Shovels that a message may pass through, including this one.
+
+    A message that exceeds it is undeliverable, so it cannot loop forever. The header `x-shovel-hops` holds the count.
+    """
     pause: Flag = False
     """Whether to disconnect from the endpoints and move nothing. The endpoints of a paused shovel need not exist."""
     max_lag: Annotated[timedelta, Duration("1s", "30d")] = timedelta(minutes=5)
@@ -382,7 +404,7 @@ class ShovelSpec(ServiceSpec):
     """
 
     def endpoints(self) -> dict[str, Endpoint]:
-        """Return the source, the destination and any dead-letter destination, by their fields."""
+        """Return the shovel's endpoints by spec field: `source`, `destination` and, if set, `deadLetter`."""
         found: dict[str, Endpoint] = {"source": self.source.endpoint, "destination": self.destination.endpoint}
         return found | ({"deadLetter": self.dead_letter} if self.dead_letter else {})
 

@@ -24,25 +24,25 @@ URL_FORMAT = (
 
 
 class Durability(StrEnum):
-    """Point at which an append is considered complete."""
+    """When a write to the Spill's Redis server counts as complete."""
 
     EVERYSEC = "everysec"
-    """Complete when Redis acknowledges it."""
+    """A write is complete as soon as Redis replies, without waiting for a sync to disk."""
     ALWAYS = "always"
-    """Complete when Redis has synced it to disk."""
+    """A write is complete when Redis has synced it to disk."""
 
 
 class Persistence(StrEnum):
     """Whether the server must keep an append-only file."""
 
     REQUIRED = "required"
-    """A server without one is refused."""
+    """Refuse to use a Redis server that has no append-only file."""
     OPTIONAL = "optional"
-    """Forebay neither checks nor waits for the server's disk."""
+    """Accept a server without an append-only file. Forebay does not check its persistence, or wait for its disk."""
 
 
 class PemSource(Model):
-    """The location of PEM data."""
+    """Reference to the Secret key that holds a PEM certificate or private key."""
 
     secret_ref: SecretReference
     """Secret key that contains the PEM data."""
@@ -84,10 +84,10 @@ class ManagedSpill(VolumeOptions):
     storage: Annotated[int, Size("1GiB", "64TiB")] = 8 * GIBIBYTE
     """Size of the server's volume in Kubernetes. It needs three times `memory` to rewrite its append-only file."""
     memory: Annotated[int, Size("64MiB", "1TiB")] = 512 * MEBIBYTE
-    """Memory for spilled entries.
+    """Memory in which the Valkey server stores the services' backlogs.
 
-    When it is full, the server refuses new entries. An Outfeed then keeps them on its own disk. If you raise
-    it, keep `storage` at three times this size or more.
+    When the memory is full, the server refuses new entries. An Outfeed then keeps them on its own disk. If you raise
+    this value, keep `storage` at least three times as large.
     """
     image: Annotated[str, Text(WORD, "a container image name", max_length=512)] | None = None
     """Container image of the server in Kubernetes. Defaults to Forebay's image."""
@@ -131,15 +131,15 @@ class SpillSpec(Model):
     `appendfsync always`.
     """
     persistence: Persistence = Persistence.REQUIRED
-    """Set to `optional` to accept a server without an append-only file, such as a hosted Redis.
+    """Whether the server must keep an append-only file.
 
-    If that server restarts, an Outfeed rebuilds its backlogs from disk, but other services lose what was stored only
-    there.
+    Set it to `optional` to accept a server without one, such as a hosted Redis. If that server restarts, an Outfeed
+    rebuilds its backlogs from disk, but other services lose what was stored only there.
     """
     tls: SpillTls | None = None
     """A private CA and a client certificate. Requires a URL whose scheme starts with `rediss`."""
     purge_pod: PodOptions | None = None
-    """Metadata, placement and identity of the Job that purges the keys of a deleted service in Kubernetes.
+    """Pod settings of the Kubernetes Job that removes a deleted service's keys from Redis.
 
     Default: the labels, annotations, identity and resources in `managed.pod`, and the chart's values under `service`.
     """

@@ -59,11 +59,11 @@ class ServiceStatus(Status):
     version: Annotated[str, PlainText(MAX_VERSION_LENGTH)] | None = None
     """Forebay version of the responding pods. During an upgrade, their versions separated by commas."""
     refused_clients: Items[Annotated[str, PlainText(MAX_CLIENT_NAME)]] | None = None
-    """Clients that a service of the namespace lists, but that this one refuses whatever its access rules say."""
+    """Clients that are listed in this namespace, but that this service refuses whatever its access rules say."""
 
 
 class SpillUser(Model):
-    """A service that has keys on a Spill."""
+    """A service that has stored data in a Spill's Redis server."""
 
     kind: Kind
     """Kind of the service."""
@@ -72,7 +72,10 @@ class SpillUser(Model):
     uid: Annotated[str, Text(r"^[0-9A-Za-z-]+$", "letters, digits and '-'", max_length=64)]
     """UID of the service, which is part of its Redis keys."""
     detached_at: Timestamp | None = None
-    """Time at which the service was found to be deleted. Its keys are purged `spec.detachedRetention` later."""
+    """Time at which the operator noticed that the service was deleted.
+
+    Its Redis keys are purged `spec.detachedRetention` after this time.
+    """
 
 
 MAX_BACKLOG_NAME = 255
@@ -86,7 +89,7 @@ class LargeBacklog(Model):
     service: Name
     """Name of the service."""
     name: Annotated[str, PlainText(MAX_BACKLOG_NAME)]
-    """Type and name of the receiver that the backlog waits for, e.g. `peer east`."""
+    """Type and name of the receiver whose undelivered messages form the backlog, e.g. `peer east`."""
     memory_bytes: Count
     """Estimate of the memory that it takes in Redis. Rounded to two significant digits."""
 
@@ -99,7 +102,7 @@ class SpillStatus(Status):
     services: Items[SpillUser] = ()
     """Services that have keys in the Spill. A deleted service is listed until its keys are purged."""
     service_count: Count | None = None
-    """Number of entries in `services`."""
+    """Number of services that have keys in the Spill, as listed in `services`."""
     backlog: Count | None = None
     """Number of articles queued in the Spill, across all services. Rounded to two significant digits."""
     fill: Annotated[int, Integer(0, 100, "%")] | None = None
@@ -131,29 +134,29 @@ MAX_LISTED_READERS = 2000
 
 
 class LimitUsage(Model):
-    """Use of one configured limit of a virtual host or user."""
+    """How much of one limit, such as its maximum connections, a virtual host or user currently uses."""
 
     virtual_host: Annotated[str, PlainText(255)] | None = None
     """Name of the virtual host."""
     user: Annotated[str, PlainText(255)] | None = None
     """Login name of the user."""
     resource: Annotated[str, PlainText(32)]
-    """What is counted, e.g. `connections`."""
+    """The quantity that the limit applies to, e.g. `connections`."""
     used: Count
-    """Amount in use. Rounded to two significant digits."""
+    """Current amount of the limited quantity. Rounded to two significant digits."""
     limit: Count
-    """The limit."""
+    """Configured maximum of the limited quantity."""
 
 
 class BacklogReader(Model):
-    """A Compaction that has claimed a queue, or a Shovel that has read a durable subscription."""
+    """Records which Compaction has exclusive use of a queue, or which Shovel reads a durable subscription."""
 
     source: Annotated[str, PlainText(1024)]
-    """Name of the queue, or `POD/NAME` of the subscription."""
+    """Name of the queue that is read, or `POD/NAME` for a durable subscription."""
     namespace: Name
-    """Namespace of the resource."""
+    """Namespace of the Compaction or Shovel."""
     name: Name
-    """Name of the resource, which may have been deleted."""
+    """Name of the Compaction or Shovel, which may have been deleted."""
 
 
 class StoreStatus(ServiceStatus):
@@ -164,7 +167,7 @@ class StoreStatus(ServiceStatus):
     messages: Count | None = None
     """Number of messages in all queues and states. Rounded to two significant digits."""
     limits: Annotated[Items[LimitUsage], Field(max_length=MAX_LISTED_LIMITS)] = ()
-    """Use of the first 100 limits of virtual hosts and users."""
+    """Current usage of the limits that are set on virtual hosts and users. The first 100 are listed."""
     primary: Name | None = None
     """The primary pod of a Store with mirrors; absent while there is none."""
     members: Annotated[Items[Name], Field(max_length=16)] = ()
@@ -172,18 +175,21 @@ class StoreStatus(ServiceStatus):
     in_sync: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "in-sync/total, e.g. 2/3", max_length=32)] | None = None
     """In-sync replicas and total pods, e.g. 2/3."""
     readers: Annotated[Items[BacklogReader], Field(max_length=MAX_LISTED_READERS)] = ()
-    """The first 2,000 queues that Compactions have claimed."""
+    """The queues that Compactions have claimed for their exclusive use, each with its Compaction.
+
+    At most 2,000 are listed.
+    """
 
 
 class EffectiveSetting(Model):
-    """A setting that is in effect, and where it comes from."""
+    """The value of one queue setting after policies and defaults are applied, and the source of that value."""
 
     name: Annotated[str, PlainText(64)]
-    """Name of the field."""
+    """Name of the queue setting, as in a StoreQueue's spec."""
     value: Annotated[str, PlainText(300)]
-    """Its value."""
+    """Value of the setting."""
     source: Annotated[str, PlainText(600)]
-    """`resource`, `Store default`, `policy NAME` or `operator policy NAME`."""
+    """Where the value comes from: `resource`, `Store default`, `policy NAME` or `operator policy NAME`."""
 
 
 class StoreQueueStatus(Status):
@@ -198,7 +204,10 @@ class StoreQueueStatus(Status):
     consumers: Count | None = None
     """Number of consumers."""
     settings: Annotated[Items[EffectiveSetting], Field(max_length=32)] = ()
-    """The effective values of the settings that policies can change. Absent if the spec alone determines them."""
+    """Values of the queue's settings after policies are applied.
+
+    Only settings that policies can change are listed. Absent if the spec alone determines them.
+    """
 
 
 class StoreExchangeStatus(Status):
@@ -230,9 +239,9 @@ class AnnouncerStatus(ServiceStatus):
     forwarders: Annotated[str, Text(r"^[0-9]+/[0-9]+$", "enabled/total, e.g. 2/3", max_length=32)] | None = None
     """Enabled Forwarders and total Forwarders, e.g. 2/3."""
     queued: Count | None = None
-    """Number of jobs waiting for a worker. Rounded to two significant digits."""
+    """Number of forwarding jobs that wait for a worker. Rounded to two significant digits."""
     fill: Annotated[int, Integer(0, 100, "%")] | None = None
-    """Utilization of the job queue, in percent."""
+    """How full the queue of announces to forward is, in percent."""
 
 
 class ForwarderStatus(Status):
@@ -284,7 +293,7 @@ class ConduitNodeStatus(ServiceStatus):
     undelivered: Count | None = None
     """Number of samples dropped or timed out since the pods started. Rounded to two significant digits."""
     readers: Annotated[Items[BacklogReader], Field(max_length=MAX_LISTED_READERS)] = ()
-    """The first 2,000 durable subscriptions of Shovels."""
+    """The durable subscriptions that Shovels read, each with its Shovel. At most 2,000 are listed."""
 
 
 class ShovelStatus(ServiceStatus):
@@ -295,7 +304,7 @@ class ShovelStatus(ServiceStatus):
     backlog: Count | None = None
     """Number of messages waiting in the source. Rounded to two significant digits."""
     lag_seconds: Count | None = None
-    """Time for which the oldest of them has waited, in seconds. Rounded to two significant digits."""
+    """Time for which the oldest message in the source has waited, in seconds. Rounded to two significant digits."""
     delivered: Count | None = None
     """Number of messages delivered since the pod started. Rounded to two significant digits."""
     dead_lettered: Count | None = None
@@ -303,16 +312,19 @@ class ShovelStatus(ServiceStatus):
 
 
 class RunStatus(Model):
-    """Observed state of one run of a Compaction."""
+    """Observed state of one run of a Compaction or a ScheduledBackup."""
 
     name: Name
     """Name of the run's SparkApplication or Job."""
     trigger: Literal["Schedule", "Threshold", "Change", "Continuous"]
     """Cause of the run: the schedule, the size threshold, a change of the spec, or `archive.interval`."""
     pack_only: bool | None = None
-    """True if the threshold started the run because the Spill was filling. Such a run does not apply `limits`."""
+    """True if the run was started because the Spill was filling up.
+
+    Such a run only compresses backlogs, and does not apply `limits`.
+    """
     generation: Count
-    """Generation of the spec that started the run."""
+    """The resource's `metadata.generation` at the time that the run was started."""
     due: Timestamp
     """Scheduled time of the run, or the time at which it was triggered if it was not scheduled."""
     state: Annotated[str, Text("^[A-Z][A-Za-z]*$", "a word that starts with a capital letter", max_length=63)]
@@ -354,7 +366,7 @@ CommitTime = Annotated[
 
 
 class ArchiveQueueProgress(Model):
-    """Progress of a continuous archive on one queue."""
+    """Progress of a continuously running archive job on one of its queues."""
 
     model_config = ConfigDict(extra="ignore")
 
@@ -369,17 +381,26 @@ class ArchiveQueueProgress(Model):
     error: ArchiveError | None = None
     """Reason that the latest attempt failed."""
     misfit_percent: Count | None = None
-    """Percentage of the latest rows, about a thousand, that do not fit the schema. Absent if it is 0."""
+    """Percentage of recent rows whose message body does not fit the schema.
+
+    About the last thousand rows are counted. Absent if it is 0.
+    """
     gaps: Count | None = None
-    """Number of gaps that are not cleared. A gap records messages or changes that are missing from the archive."""
+    """Number of recorded gaps that an administrator has not cleared.
+
+    A gap means that messages or changes are missing from the archive.
+    """
     missing_messages: Count | None = None
-    """Number of messages in those gaps, as far as they can be counted."""
+    """Number of messages that the archive lacks because of uncleared gaps, as far as they can be counted."""
     last_gap: CommitTime | None = None
-    """Time at which the last of those gaps was found."""
+    """Time at which the most recent gap was found.
+
+    A gap records messages or changes that are missing from the archive.
+    """
 
 
 class ArchiveProgress(Model):
-    """Progress of a continuous archive."""
+    """Progress of an archive job that runs continuously, moving messages from queues to a table."""
 
     model_config = ConfigDict(extra="ignore")  # the job's image may be newer than the operator
 
@@ -388,7 +409,10 @@ class ArchiveProgress(Model):
     last_commit: CommitTime | None = None
     """Time of the latest commit, of any queue."""
     figures: Annotated[dict[str, Any], JsonObject()] = Field(default_factory=dict)
-    """Totals of the active run, such as `rows`, and `bodyErrors` for the bodies that do not fit the schema."""
+    """Counters of the active run.
+
+    For example, `rows` counts archived rows, and `bodyErrors` counts message bodies that do not fit the schema.
+    """
     queues: Items[ArchiveQueueProgress] = ()
     """Progress by queue."""
     error: ArchiveError | None = None
@@ -398,7 +422,10 @@ class ArchiveProgress(Model):
     def of(
         cls, queues: Sequence[ArchiveQueueProgress], figures: dict[str, Any] | None = None, error: str | None = None
     ) -> Self:
-        """Summarize the progress of some queues. Figures that are not counts are dropped."""
+        """Build an archive's overall progress from that of its queues.
+
+        `figures` are the job's statistics, of which only non-negative integers are kept.
+        """
         lags = [queue.lag for queue in queues if queue.lag is not None]
         return cls(
             lag=min(sum(lags), 2**53) if lags else None,
@@ -425,4 +452,4 @@ class CompactionStatus(Status):
     schedule: Annotated[str, Text(r"^[^\x00]*$", "text", max_length=300)] | None = None
     """Schedule currently applied, with its time zone."""
     scheduled_until: Timestamp | None = None
-    """Time up to which the schedule has been processed."""
+    """Time up to which the operator has started or skipped the scheduled runs."""

@@ -43,7 +43,7 @@ from forebay.util.sizes import GIBIBYTE, MEBIBYTE
 
 MQTT_LISTENERS = ("mqtt", "mqtts", "ws", "wss")
 USER_LISTENERS = ("amqp", "amqps", *MQTT_LISTENERS, "management")
-"""The optional listeners, to which StoreUsers log in."""
+"""Names of the Store's optional listeners on which clients log in as a StoreUser."""
 
 
 class StoreGrpcListener(GrpcListener):
@@ -170,7 +170,7 @@ class ManagementListener(Model):
 
 
 class RelayListener(Model):
-    """Listener on which the primary accepts the connections that mirrors relay."""
+    """Listener on which the primary pod accepts client connections that the mirror pods pass on to it."""
 
     port: Port = 7673
     """Port to listen on."""
@@ -252,7 +252,10 @@ class StoreExternalService(ServiceOptions):
 
 
 class VirtualHostLimits(Model):
-    """Limits of one virtual host. Without one, it may use all that is not reserved for other virtual hosts."""
+    """Resource limits of one virtual host.
+
+    Where a limit is omitted, the virtual host may use whatever is not reserved for other virtual hosts.
+    """
 
     max_connections: Annotated[int, Integer(0, 10_000_000, "connections")] | None = None
     """Maximum number of gRPC, AMQP and MQTT connections of logged-in users."""
@@ -270,7 +273,7 @@ class VirtualHostLimits(Model):
 
 
 class QueueType(StrEnum):
-    """The type of a declared queue."""
+    """The type of a queue that a client declares, as in RabbitMQ's argument `x-queue-type`."""
 
     CLASSIC = "classic"
     QUORUM = "quorum"
@@ -286,7 +289,8 @@ class QueueDefaults(Model):
     quorum_priorities: Flag = False
     """Whether newly declared quorum queues have two priority levels, as in RabbitMQ 4.
 
-    Such a queue delivers two messages with a priority above 4 for each other message.
+    A message with a priority above 4 has high priority. Such a queue delivers two high-priority messages for each
+    normal one.
     """
 
 
@@ -304,7 +308,7 @@ class VirtualHost(Model):
 
 
 class MqttListenerName(StrEnum):
-    """A listener for MQTT."""
+    """The name of one of a Store's MQTT listeners, as in `spec.listeners`."""
 
     MQTT = "mqtt"
     MQTTS = "mqtts"
@@ -316,7 +320,7 @@ class BacklogOverflow(StrEnum):
     """Action when the backlogs of MQTT sessions have used up their space."""
 
     BLOCK_PUBLISHERS = "BlockPublishers"
-    """Hold up the publishers that would add to a large backlog."""
+    """Make publishers wait if their messages would add to the large backlog of an MQTT session."""
     TRIM_OFFLINE = "TrimOffline"
     """Drop the oldest messages of the offline sessions that have the largest backlogs."""
 
@@ -329,7 +333,7 @@ class MqttSettings(Model):
     anonymous_listeners: Annotated[Items[MqttListenerName], Field(max_length=len(MqttListenerName))] | None = None
     """Listeners on which `anonymousUser` applies. Default: all."""
     ignore_unknown_logins: Flag = False
-    """Whether a client whose user name has no password in the Store is treated as a client without credentials."""
+    """Whether an MQTT client is treated as anonymous if the Store has no password for its user name."""
     username_as_client_id_listeners: Annotated[Items[MqttListenerName], Field(max_length=len(MqttListenerName))] = ()
     """Listeners on which a client's user name replaces its client ID, so that each login has one session."""
     max_session_expiry: Annotated[timedelta, Duration("1s", "365d")] = timedelta(days=7)
@@ -348,9 +352,9 @@ class MqttSettings(Model):
     A low value, such as 20, spreads the backlog of a shared subscription among its members.
     """
     max_backlog_bytes: Annotated[int, Size("1MiB", "1TiB")] = GIBIBYTE
-    """Maximum total size of the backlogs of all sessions. A message that several sessions wait for counts once.
+    """Maximum total size of the messages that wait for delivery to all MQTT sessions.
 
-    Beyond it, `backlogOverflow` applies.
+    A message counts once, even if several sessions wait for it. Beyond this size, `backlogOverflow` applies.
     """
     backlog_overflow: BacklogOverflow = BacklogOverflow.BLOCK_PUBLISHERS
     """Action when the backlogs reach `maxBacklogBytes`, the memory limit, or the end of the disk space.
@@ -373,15 +377,15 @@ class MqttSettings(Model):
     keep_refused_messages: bool = False
     """Whether to keep refused messages in the queue `amq.mqtt.refused`.
 
-    This applies to MQTT 3 messages with QoS 1 or 2 whose topic is forbidden or invalid. In all other respects, it acts
-    like `dropRefusedMessages`.
+    This applies to MQTT 3 messages with QoS 1 or 2 whose topic is forbidden or invalid. Setting it also turns on
+    `dropRefusedMessages`, so the client gets an acknowledgement and stays connected.
     """
     publish_presence: bool = False
     """Whether to publish a message below the topic `$presence` whenever a client connects or disconnects."""
 
     @property
     def acknowledges_refused(self) -> bool:
-        """Whether a client stays connected after a message that can never be accepted."""
+        """Whether an MQTT client stays connected after it publishes a message that the Store can never accept."""
         return self.drop_refused_messages or self.keep_refused_messages
 
 
@@ -447,7 +451,8 @@ class MessageLimits(Model):
     max_size: Annotated[int, Size("1KB", "64MiB")] = 16 * MEBIBYTE
     """Maximum size of a message, including its headers. Larger messages are refused.
 
-    So are messages above (`memory.limit` - 64 MiB) / 12: the default size needs a limit of at least 256 MiB.
+    The Store's memory limits the size too: a message cannot exceed (`memory.limit` - 64 MiB) / 12. The default size
+    therefore needs a `memory.limit` of at least 256 MiB.
     """
 
 
@@ -530,8 +535,10 @@ class StoreSpec(ServiceSpec):
     depends on a single volume, and any one pod can be down. Like `mirrors`, it has no effect outside Kubernetes.
     """
     accept_outdated_replica: ReplicaName | None = None
-    """Lets a Store without mirrors serve a volume that was a replica, and so may lack messages. Set it to the value in
-    the `ReplicaOutdated` message, which applies to that data only."""
+    """Lets a Store without mirrors start from a volume that used to be a replica, and may therefore lack messages.
+
+    Set it to the value that the `ReplicaOutdated` error shows. That value permits only this particular data.
+    """
     access: Access = ()
     """Authorization rules for gRPC calls over TLS. If empty, any client with a trusted certificate can call every
     method except `Apply` and `Plan`, which only the operator can call."""

@@ -28,25 +28,25 @@ NamePatterns = Annotated[Items[NamePattern], Field(max_length=MAX_PATTERNS)]
 
 
 class Grant(Model):
-    """The part of a Store that another namespace may use."""
+    """Permission for another Kubernetes namespace to use certain queues and exchanges of a Store."""
 
     namespace: NamespaceName
     """Namespace whose StoreQueues, StoreExchanges, StorePolicies and StoreUsers are admitted."""
     virtual_host: VirtualHostName = DEFAULT_HOST
-    """The only virtual host that the namespace's resources may use."""
+    """Virtual host to which the granted namespace's queues, exchanges and users are confined."""
     names: NamePatterns = ()
     """Names of the queues, exchanges and routing keys that the namespace may create and use, e.g. `shop.*`."""
     read: NamePatterns = ()
-    """Further names that the namespace may consume from, purge and bind to."""
+    """Names, in addition to `names`, that the namespace may consume from, purge and bind to."""
     write: NamePatterns = ()
-    """Further names that the namespace may publish to."""
+    """Names, in addition to `names`, that the namespace may publish to, e.g. exchanges or routing keys."""
     max_resources: Annotated[int, Integer(1, 5000, "resources")] = 100
     """Maximum number of resources that the namespace may create in this Store.
 
-    Their specs may take 2 KiB each on average.
+    The total size of their specs is limited to this number times 2 KiB.
     """
 
 
 def covers(patterns: Iterable[str], name: str) -> bool:
-    """Return whether a name, or all names of another pattern, match one of the patterns."""
-    return any(name.startswith(each[:-1]) if each.endswith(ALL) else name == each for each in patterns)
+    """Return whether one of the patterns matches `name`. If `name` is itself a pattern, all its names must match."""
+    return any(name.startswith(pattern[:-1]) if pattern.endswith(ALL) else name == pattern for pattern in patterns)

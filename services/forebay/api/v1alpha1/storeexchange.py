@@ -38,7 +38,7 @@ class ExchangeType(StrEnum):
 
 
 class HashProperty(StrEnum):
-    """A property by which a consistent-hash exchange can route."""
+    """A message property that a consistent-hash exchange can hash instead of the routing key."""
 
     CORRELATION_ID = "correlation_id"
     MESSAGE_ID = "message_id"
@@ -46,7 +46,7 @@ class HashProperty(StrEnum):
 
 
 class HeaderMatch(StrEnum):
-    """Number of a binding's headers that a message must have."""
+    """Whether a message must match all of a binding's headers, or any one of them."""
 
     ALL = "all"
     ANY = "any"
@@ -60,7 +60,7 @@ class ExchangeBinding(Model):
     routing_key: ShortText = ""
     """Routing key for a `direct` exchange, a pattern for `topic`, or a weight (default 1) for `x-consistent-hash`."""
     headers: Annotated[dict[str, str], TextMap()] = Field(default_factory=dict)
-    """Header values for a `headers` exchange."""
+    """Header values that a message must have to match this binding. Used by a `headers` exchange."""
     match: HeaderMatch = HeaderMatch.ALL
     """Whether a message must have `all` of `headers`, or `any` of them."""
 
@@ -88,7 +88,7 @@ class StoreExchangeSpec(Model):
     hash_header: AmqpName | None = None
     """Header to hash instead of the routing key."""
     hash_property: HashProperty | None = None
-    """Property to hash instead of the routing key."""
+    """Message property that an `x-consistent-hash` exchange hashes instead of the routing key."""
     delayed: Flag = False
     """Whether the header `x-delay` delays a message by that many milliseconds, as with `x-delayed-message`."""
     internal: Flag = False

@@ -36,7 +36,10 @@ class ImportedExchange(Model):
     type: AmqpName = "direct"
     """`direct`, `fanout`, `topic`, `headers`, `x-consistent-hash` or `x-delayed-message`."""
     durable: Flag = True
-    """Whether the exchange survives a restart even without a binding to a durable queue or another exchange."""
+    """Whether the exchange always survives a restart.
+
+    If false, it survives only if it has a binding to a durable queue or another exchange.
+    """
     auto_delete: Flag = False
     """Whether the exchange is deleted when its last binding is removed."""
     internal: Flag = False
@@ -56,13 +59,13 @@ class ImportedBinding(Model):
     """The declaration of a binding."""
 
     source: AmqpName
-    """Name of the exchange."""
+    """Name of the exchange from which the binding routes messages."""
     destination: AmqpName
-    """Name of the queue or exchange that receives its messages."""
+    """Name of the queue or exchange to which the binding routes messages."""
     destination_type: DestinationType = DestinationType.QUEUE
     """Kind of the destination."""
     routing_key: ShortText = ""
-    """Routing key, pattern or weight, according to the type of the exchange."""
+    """Routing key of the binding. It is a pattern for a `topic` exchange, and a weight for `x-consistent-hash`."""
     arguments: Arguments = "{}"
     """Arguments of the declaration: a JSON object, as text."""
 
@@ -81,7 +84,7 @@ class StoreImportSpec(Model):
     queues: Items[ImportedQueue] = ()
     """Queues to declare."""
     bindings: Items[ImportedBinding] = ()
-    """Bindings to declare, once both of their ends exist."""
+    """Bindings to declare. Each is declared once its source and its destination exist."""
 
 
 class StoreImport(Resource):

@@ -24,7 +24,7 @@ MIN_PRIORITY = -(2**31)
 
 
 class PolicyTarget(StrEnum):
-    """The objects to which a policy applies."""
+    """The kinds of objects, such as queues or exchanges, to which a StorePolicy applies."""
 
     ALL = "All"
     QUEUES = "Queues"
@@ -33,14 +33,14 @@ class PolicyTarget(StrEnum):
     EXCHANGES = "Exchanges"
 
     def includes(self, other: "PolicyTarget") -> bool:
-        """Return whether this covers all objects of another target."""
+        """Return whether a policy with this target applies to every kind of object that the target `other` covers."""
         if self is PolicyTarget.QUEUES:
             return other not in (PolicyTarget.ALL, PolicyTarget.EXCHANGES)
         return self in (other, PolicyTarget.ALL)
 
 
-_WITH_QUEUES = tuple(each for each in PolicyTarget if each is not PolicyTarget.EXCHANGES)
-_QUEUE_FIELDS = (*dict.fromkeys(each.field.partition(".")[0] for each in POLICY_SETTINGS), "deadLetterKey")
+_WITH_QUEUES = tuple(target for target in PolicyTarget if target is not PolicyTarget.EXCHANGES)
+_QUEUE_FIELDS = (*dict.fromkeys(setting.field.partition(".")[0] for setting in POLICY_SETTINGS), "deadLetterKey")
 
 
 class StorePolicySpec(Model):
@@ -74,7 +74,10 @@ class StorePolicySpec(Model):
     exclude: Annotated[str, RegularExpression()] | None = None
     """Regular expression for the names that the policy skips although they match `pattern`. If empty, none."""
     apply_to: PolicyTarget = PolicyTarget.ALL
-    """Kinds of objects to which the policy applies. A StoreQueue with `alwaysPersistent` counts as a quorum queue."""
+    """Kinds of objects to which the policy applies, such as queues or exchanges.
+
+    A StoreQueue with `alwaysPersistent` counts as a quorum queue.
+    """
     priority: Annotated[int, Integer(MIN_PRIORITY, 2**31 - 1, "")] = 0
     """If several policies match, only the one with the highest priority applies.
 
@@ -88,7 +91,10 @@ class StorePolicySpec(Model):
     ttl: Annotated[timedelta, Duration("0s", "3650d")] | None = None
     """Time to live of a message in the queue. A change applies only to the messages that arrive afterward."""
     expires: Annotated[timedelta, Duration("1ms", "3650d")] | None = None
-    """Time without use after which a declared queue is deleted, and a StoreQueue is emptied."""
+    """Time after which an unused queue expires.
+
+    A queue that a client declared is deleted, and a StoreQueue is emptied.
+    """
     max_length: Annotated[int, Integer(0, 10**12, "messages")] | None = None
     """Maximum number of messages in each queue."""
     max_length_bytes: Annotated[int, Size("0B", "64TiB")] | None = None
@@ -98,11 +104,14 @@ class StorePolicySpec(Model):
     dead_letter: DeadLetterAddress | None = None
     """Destination of messages that expire, are rejected, overflow or exceed the delivery limit."""
     dead_letter_key: ShortText | None = None
-    """Routing key of dead letters, only for queues that have a dead-letter exchange from another source."""
+    """Routing key of dead letters. It applies only to queues whose dead-letter exchange is set outside this policy."""
     dead_letter_strategy: DeadLetterStrategy | None = None
     """What happens to a dead letter whose target is missing or full, as in a StoreQueue."""
     delivery_limit: Annotated[int, Integer(0, 65_535, "deliveries")] | None = None
-    """Maximum number of deliveries of a message. 0 lifts the Store's `queueDefaults.quorumDeliveryLimit`."""
+    """Maximum number of deliveries of a message.
+
+    With 0, the default limit in the Store's `queueDefaults.quorumDeliveryLimit` does not apply.
+    """
     ack_timeout: Annotated[timedelta, Duration("1ms", "3650d")] | None = None
     """Time that a consumer has to acknowledge, requeue or reject its oldest delivery."""
     redelivery: Redelivery | None = None
@@ -129,5 +138,5 @@ class StorePolicy(Resource):
 
     @property
     def policy_name(self) -> str:
-        """Name in statuses."""
+        """The policy's name as shown in statuses: `spec.policyName`, or else the resource's name."""
         return self.spec.policy_name or self.metadata.name

@@ -36,11 +36,14 @@ Binding = Annotated[
         "dot-separated words, e.g. orders.eu.new, orders.*.new or orders.# ('*' matches one word, '#' any number)",
     ),
 ]
-"""A pattern of addresses."""
+"""A routing key pattern that binds a queue to the topic exchange, such as `orders.#`."""
 QueueReference = Annotated[
     str, Text(rf"^[^{BLANKS},/]+$", "a queue name without spaces, ',' or '/', e.g. orders or billing::orders")
 ]
-"""The qualified name of a queue. The options of Spark jobs use the excluded characters as separators."""
+"""A queue's name, optionally with its virtual host as `HOST::NAME`.
+
+It cannot contain spaces, commas or slashes, because the options of Spark jobs use those as separators.
+"""
 Implementation = Annotated[
     str,
     Text(r"^[a-z]([-a-z0-9]*[a-z0-9])?$", "lower-case letters, digits and '-', starting with a letter", max_length=63),
@@ -64,9 +67,9 @@ class DeadLetterStrategy(StrEnum):
     """What happens to a dead letter whose target is missing or full."""
 
     AT_LEAST_ONCE = "AtLeastOnce"
-    """It waits in its queue until all targets take it."""
+    """A dead letter stays in its original queue until all target queues have accepted it."""
     AT_MOST_ONCE = "AtMostOnce"
-    """The other targets get it at once, and it is set aside for an administrator."""
+    """The dead letter goes to the available targets at once, and is set aside for an administrator to resend."""
 
 
 class DeadLetterAddress(Model):
@@ -141,7 +144,7 @@ class StoreQueueSpec(Model):
     queue is bound to its own name.
     """
     exchange_bindings: Items[ExchangeBinding] = ()
-    """Bindings to other exchanges."""
+    """Bindings through which the queue receives messages from exchanges that you name, such as `amq.direct`."""
     ttl: Annotated[timedelta, Duration("0s", "3650d")] | None = None
     """Time to live of a message in the queue.
 
@@ -222,11 +225,15 @@ class StoreQueue(Resource):
 
     @property
     def qualified_name(self) -> str:
-        """Name of the queue within the whole Store."""
+        """The queue's name together with its virtual host, which is unique within the Store."""
         return qualify(self.spec.virtual_host, self.spec.queue_name or self.metadata.name)
 
     @property
     def topic_bindings(self) -> tuple[str, ...]:
-        """`spec.bindings`, or its default."""
+        """The routing key patterns that the queue is bound to.
+
+        They are `spec.bindings`. If the spec sets none of `bindings`, `exchangeBindings` and `queueName`, the only
+        pattern is the resource's name.
+        """
         spec = self.spec
         return spec.bindings if spec.bindings or spec.exchange_bindings or spec.queue_name else (self.metadata.name,)

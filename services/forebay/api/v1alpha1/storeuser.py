@@ -32,7 +32,10 @@ LoginName = Annotated[str, SchemaText(rf"^[^{CONTROLS}]+$", "a name without cont
 
 
 class MqttRule(Model):
-    """Topics as MQTT filters. `{username}` stands for the login or device name, and `{clientId}` for the client ID."""
+    """An access rule that lists the MQTT topic filters that a client may use.
+
+    In a filter, `{username}` stands for the login or device name, and `{clientId}` for the client ID.
+    """
 
     usernames: Annotated[Items[LoginName], Field(max_length=MAX_MQTT_RULES)] | None = None
     """Login or device names to which the rule applies. Such a rule is checked before the rules without names.
@@ -42,7 +45,10 @@ class MqttRule(Model):
     publish: MqttFilters = ()
     """Topics that the client may publish to."""
     subscribe: MqttFilters = ()
-    """Topics that the client may receive. A wider subscription is accepted, and delivers only these."""
+    """Topics that the client may receive.
+
+    It may subscribe with a wider filter, but gets only messages on these topics.
+    """
     deny: MqttFilters = ()
     """Topics that are denied although `publish` or `subscribe` matches them."""
 
@@ -68,9 +74,9 @@ class Permission(Model):
     configure: Pattern = ""
     """Regular expression for the queues and exchanges that the user may declare and delete. If empty, none."""
     write: Pattern = ""
-    """Regular expression for the exchanges that the user may publish to.
+    """Regular expression for the exchanges that the user may publish to. If empty, none are allowed.
 
-    It must also match the destination of each binding that the user creates. If empty, none.
+    To create a binding, the user also needs this expression to match the binding's destination.
     """
     read: Pattern = ""
     """Regular expression for the queues that the user may consume from and purge.
@@ -127,7 +133,7 @@ class UserLimits(Model):
 
 
 class UserTag(StrEnum):
-    """Further rights of a user."""
+    """A tag that gives a Store's user administrative rights, like a user tag in RabbitMQ."""
 
     MONITORING = "monitoring"
     ADMINISTRATOR = "administrator"
@@ -142,7 +148,7 @@ IMPLIED_TAGS = {
     UserTag.POLICYMAKER: (UserTag.MANAGEMENT,),
 }
 STORE_WIDE_TAGS = UserTag.MONITORING, UserTag.ADMINISTRATOR
-"""With `rabbitmqTags`, these reach beyond the user's virtual hosts."""
+"""User tags that, with `rabbitmqTags`, grant access beyond the user's own virtual hosts."""
 
 
 class StoreUserSpec(Model):
@@ -163,7 +169,7 @@ class StoreUserSpec(Model):
     password_hash_from: PasswordSource | None = None
     """Source of a salted password hash: the `password_hash` of a user in RabbitMQ's exported definitions."""
     second_password_from: PasswordSource | None = None
-    """Source of a password that is also accepted, during a rotation."""
+    """Source of a second valid password, so that clients can use the old or the new one during a rotation."""
     certificate_name: AmqpName | None = None
     """Name in a client certificate that identifies the user, over AMQPS (mechanism `EXTERNAL`), MQTTS and gRPC."""
     devices: Devices | None = None
@@ -175,9 +181,9 @@ class StoreUserSpec(Model):
     tags: Annotated[Items[UserTag], Field(max_length=len(UserTag))] = ()
     """Administrative rights. With `management` or `policymaker`, the user can list all objects of its virtual hosts.
 
-    With `monitoring`, it can also list their connections, and with `administrator` close them. These tags give no
-    access to messages. With `impersonator`, the user may name another sender in the messages that it publishes, as a
-    Shovel or a replay does.
+    With `monitoring`, it can also list the connections to those virtual hosts. With `administrator`, it can also close
+    them. These tags give no access to messages. With `impersonator`, the user may publish messages that name another
+    user as their sender. Shovels and replay jobs do that.
     """
     rabbitmq_tags: Flag = False
     """Whether tags apply as in RabbitMQ.
@@ -189,7 +195,7 @@ class StoreUserSpec(Model):
 
     @property
     def has_credentials(self) -> bool:
-        """Whether the user names a way to log in."""
+        """Whether the spec sets a password, a password hash, a certificate name or `devices`."""
         return any((self.password_from, self.password_hash_from, self.certificate_name, self.devices))
 
 

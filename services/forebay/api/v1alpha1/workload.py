@@ -54,7 +54,7 @@ GroupId = Annotated[int, Integer(0, 2**31 - 1, "")]
 
 
 class PodSecurityContext(Model):
-    """The user and groups of a pod. The platform or the image decides those that are omitted."""
+    """The user and group IDs that a pod runs with. An omitted ID is chosen by the cluster or the image."""
 
     run_as_user: Annotated[int, Integer(1, 2**31 - 1, "")] | None = None
     """The user ID; root is not allowed."""
@@ -90,13 +90,16 @@ class ContainerResources(Model):
 
 
 def memory_set_by(field: str) -> ClusterRule:
-    """Return the rule of a kind whose process and container get their memory limit from one field."""
+    """Return a validation rule that forbids setting memory in `pod.resources`.
+
+    It is for kinds that have their own memory field, named `field`, which limits both the process and its container.
+    """
     unset = " && ".join(f"!self.?pod.?resources.?{part}.?memory.hasValue()" for part in ("requests", "limits"))
     return ClusterRule(unset, "pod.resources", f"cannot set memory; use {field}")
 
 
 class EnvironmentVariable(Model):
-    """A variable of a container."""
+    """An environment variable of a container."""
 
     name: Annotated[str, Text("^[A-Za-z_][A-Za-z0-9_]*$", "a variable name, e.g. HTTPS_PROXY", max_length=128)]
     """Name of the variable."""
@@ -125,12 +128,15 @@ class CaSource(Model):
 
     @property
     def reference(self) -> CaReference:
-        """The reference that is set."""
+        """The reference to the CA certificates: whichever of `secretRef` and `configMapRef` is set."""
         return next(filter(None, (self.secret_ref, self.config_map_ref)))
 
 
 class PodOptions(Model):
-    """Metadata, placement and identity of pods. A field that is set, even if empty, replaces the chart's value."""
+    """Settings of a resource's pods, such as labels, scheduling rules and the service account.
+
+    A field that is set replaces the Helm chart's value, even if it is empty.
+    """
 
     rules: ClassVar[tuple[Rule, ...]] = (Distinct("env", "name"),)
     transitions: ClassVar[tuple[Transition, ...]] = (
@@ -152,7 +158,10 @@ class PodOptions(Model):
     tolerations: Items[Toleration] | None = None
     """Tolerations, as in a Pod."""
     topology_spread_constraints: Items[TopologySpreadConstraint] | None = None
-    """Spread constraints, as in a Pod. One without `labelSelector` counts the pods of this resource."""
+    """Topology spread constraints, as in a Pod.
+
+    A constraint without `labelSelector` counts the pods of this resource.
+    """
     priority_class_name: Name | None = None
     """Name of the pods' PriorityClass."""
     security_context: PodSecurityContext | None = None
@@ -164,12 +173,15 @@ class PodOptions(Model):
     env: Annotated[Items[EnvironmentVariable], MaxLen(32)] = ()
     """Additional environment variables. Those that the operator sets take precedence."""
     ca_from: CaSource | None = None
-    """CAs to trust besides the image's, for object storage, trackers and NNTP peers. Read when a pod starts."""
+    """CAs to trust in addition to those in the container image.
+
+    They verify object storage, trackers and NNTP peers, and are read when a pod starts.
+    """
 
     @property
     def variables(self) -> dict[str, str]:
         """The values of `env` by name."""
-        return {each.name: each.value for each in self.env}
+        return {variable.name: variable.value for variable in self.env}
 
 
 class ServiceType(StrEnum):
@@ -193,7 +205,7 @@ LOAD_BALANCER_FIELDS = ("loadBalancerSourceRanges", "loadBalancerClass")
 CLIENT_SERVICE_RULES = tuple(
     AllowedWhen(f"service.{field}", "service.type", ("LoadBalancer",)) for field in LOAD_BALANCER_FIELDS
 )
-"""For every `ServiceSpec`: its `service` is no load balancer by default."""
+"""Validation rules for every `ServiceSpec`: load balancer fields require the Service type LoadBalancer."""
 
 
 class ServiceOptions(Model):
@@ -211,7 +223,10 @@ class ServiceOptions(Model):
     load_balancer_source_ranges: Annotated[Items[SourceRange], MinLen(1), MaxLen(64)] | None = None
     """Networks whose clients the load balancer admits, if its provider supports that. Default: all."""
     load_balancer_class: Annotated[str, Text(LABEL_KEY, "a label key, e.g. example.com/internal", 317)] | None = None
-    """Implementation of the load balancer. A change replaces it, usually with a new address. Default: the cluster's."""
+    """Load balancer class of the Service.
+
+    A change replaces the load balancer, which usually changes its address. Default: the cluster's.
+    """
 
 
 class VolumeOptions(Model):
@@ -224,7 +239,10 @@ class VolumeOptions(Model):
 ClientNamespaces = Annotated[
     dict[str, str], PatternMap(SchemaText(f"^{LABEL}$", "the name of a namespace", 63), MAX_LIST_LENGTH, KUBECTL)
 ]
-"""The plugin's certificate must stay in its namespace: every service admits it, and it cannot be revoked."""
+"""Maps client names to the other namespaces to which their certificate Secrets are copied.
+
+The kubectl plugin's certificate cannot be copied, because every service admits it and it cannot be revoked.
+"""
 ServerName = Annotated[
     str,
     ExternalName(
@@ -233,7 +251,11 @@ ServerName = Annotated[
         reserved=(".forebay", ".svc", ".invalid"),
     ),
 ]
-"""A server's certificate also identifies it as a client, so it must not get one of Forebay's own principals."""
+"""An additional DNS name for a service's server certificate.
+
+The service also uses that certificate when it calls other services. The name therefore must not be one that identifies
+a Forebay service or client.
+"""
 
 
 class ServiceSpec(Model):
@@ -246,22 +268,25 @@ class ServiceSpec(Model):
     service: ServiceOptions | None = None
     """Settings of the Kubernetes Service that exposes the gRPC and health ports."""
     client_namespaces: ClientNamespaces | None = None
-    """For a name in `clients`, another managed namespace in which the operator keeps a copy of its Secret.
+    """Maps a name in `clients` to another managed namespace, in which the operator keeps a copy of the client's Secret.
 
-    Only the services that list such a client, or name it in an access rule, admit it.
+    Such a client is admitted only by the services that list it in `clients`, or name it in an access rule.
     """
     server_names: Annotated[Items[ServerName], MaxLen(32)] | None = None
-    """Further DNS names for the certificate that the operator issues, such as that of a load balancer."""
+    """Additional DNS names for the server certificate that the operator issues, e.g. a load balancer's name."""
 
     @property
     def exported_clients(self) -> dict[str, str]:
-        """The entries of `client_namespaces` for listed clients. Others are valid, so they block no revocation."""
+        """The entries of `client_namespaces` whose client is listed in `clients`.
+
+        Other entries are ignored and not rejected, so that removing a client from `clients` always takes effect.
+        """
         listed = get_field(self, "clients")
         return {client: namespace for client, namespace in (self.client_namespaces or {}).items() if client in listed}
 
     @model_validator(mode="after")
     def check_rule_count(self) -> Self:
-        """Raise a validation error if the rules would exceed their limit once the reserved words are replaced."""
+        """Raise a validation error if expanding `@clients` and `@forebay` would give too many access rules."""
         weights = {CLIENTS: len(get_field(self, "clients")), FOREBAY: FOREBAY_RULES}
         count = sum(weights.get(rule.principal, 1) for rule in get_field(self, "access"))
         if count > MAX_ACCESS_RULES:
