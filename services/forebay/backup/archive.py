@@ -40,11 +40,11 @@ class BackupInfo(BaseModel):
     created: AwareDatetime
     """Start time of the backup."""
     release: str
-    """The version of Forebay that wrote it."""
+    """Version of Forebay that wrote the backup."""
     storage_size: int = Field(gt=0)
     """The service's `spec.storage.size`, in bytes."""
     origin: str = ""
-    """Identity of the data, from its catalog; empty if unknown."""
+    """Random ID of the service's data, as recorded in its catalog file. Empty if unknown."""
 
 
 def checksum_line(digest: str, name: str) -> bytes:
@@ -53,7 +53,7 @@ def checksum_line(digest: str, name: str) -> bytes:
 
 
 def padding(size: int) -> bytes:
-    """Return the zeros that fill the last block of a member."""
+    """Return the zero bytes that pad a file of `size` bytes to a whole number of tar blocks."""
     return bytes(-size % BLOCK)
 
 

@@ -17,9 +17,12 @@ from forebay.lifecycle import catalog_file
 from forebay.msgstore import reserve
 
 EXCLUDED = ("lock", "holder", "revision", reserve.NAME, "lost+found", "*.new")
-"""State of one process or installation, and files that are still being written."""
+"""Globs of the files that a backup omits: the state of one process or installation, and unfinished files."""
 NEGLIGIBLE_BYTES = 8 << 20
-"""Retaining this little never aborts a backup, so that a full volume can still be backed up."""
+"""Bytes of deleted files that a running backup may keep on disk, even if the volume is nearly full.
+
+A backup keeps deleted files until it has read them. Without this allowance, a full volume could not be backed up.
+"""
 
 
 @dataclass(frozen=True)
@@ -28,19 +31,24 @@ class BackupSource:
 
     resource: Store | Outfeed
     excluded: Sequence[str]
-    """Relative paths to leave out of the point-in-time image."""
+    """Relative paths in the data directory to leave out of the backup's point-in-time snapshot."""
     min_free_bytes: int
     """Free space below which the service stops accepting messages."""
     copied_first: Sequence[Path] = ()
-    """Excluded files of fixed size that change in place. Their copies are older than the image, never newer."""
+    """Fixed-size files that the service overwrites in place.
+
+    A backup copies them before it takes its point-in-time image of the data directory.
+
+    They must be listed in `excluded` too.
+    """
 
 
 class BackupExport:
-    """One backup. Iterating over `chunks` blocks on the disk."""
+    """Produces the archive of one backup. Iterating over `chunks` blocks on disk I/O."""
 
     def __init__(self, directory: Path, source: BackupSource) -> None:
         self.estimated_bytes = 0
-        """Approximate size of the archive; 0 until the image has been scanned."""
+        """Approximate size of the backup archive in bytes. It is 0 until the data directory has been scanned."""
         self.exported_bytes = 0
         self._directory = directory
         self._source = source

@@ -1,11 +1,15 @@
-"""A point-in-time image of a data directory that is being written to.
+"""Gives a backup a point-in-time view (image) of a data directory while the service keeps writing to it.
 
-Files written through `RealDisk` only grow, so a file's state is its length. The image records that length before the
-first change, and hard-links a file before it is deleted. The result is what SIGKILL would have left at the moment the
-image was opened, which the services recover from. Writers never wait for the copy.
+The service writes through `RealDisk`, which only appends to files. To remember a file's content, it is therefore enough
+to record its length before the first change. A file that is about to be deleted gets a hard link, so that it stays
+readable. Writers never wait for the backup to copy the files.
 
-The links stay in `.backup` until their files are sent. The backup is aborted if they exceed 8 MiB while free space is
-below a Store's `spec.storage.freeLimit`, or below 32 MiB for an Outfeed.
+The image equals what SIGKILL would have left on disk when the image was opened. The services can recover from that
+state.
+
+The hard links stay in `.backup` until the backup has sent their files. If those files exceed 8 MiB while the disk is
+nearly full, the backup is aborted. Nearly full means less free space than `spec.storage.freeLimit` for a Store, or than
+32 MiB for an Outfeed.
 """
 
 import os
@@ -24,34 +28,46 @@ from forebay.backup.errors import BackupError
 from forebay.msgstore.disk_observers import OBSERVERS
 
 RETAINED = ".backup"
-"""Subdirectory with links to deleted files that a backup has yet to read."""
+"""Subdirectory with hard links to deleted files that a running backup has yet to read."""
 
 
 @dataclass(slots=True)
 class _Entry:
     size: int | None
-    """None for a directory."""
+    """Size of the file in bytes, or None for a directory."""
     inode: int
     link: Path | None = None
 
 
 def release_retained(directory: Path) -> None:
-    """Delete the links of an image, including those that a killed process left."""
+    """Delete the hard links with which a backup kept deleted files readable.
+
+    This includes links that a killed process left behind.
+    """
     shutil.rmtree(directory / RETAINED, ignore_errors=True)
 
 
 class DirectoryImage:
-    """A directory tree as it was on entering the `with` block. Only one may be open per directory."""
+    """A point-in-time view of a directory that is being written to, as it was on entering the `with` block.
+
+    Only one may be open per directory.
+    """
 
     def __init__(self, directory: Path, excluded: Collection[str] = ()) -> None:
-        """`excluded` holds globs of relative paths to leave out, with everything below them."""
+        """Prepare an image of `directory`.
+
+        `excluded` has globs of relative paths to omit, with everything below them.
+        """
         self.retained_bytes = 0
-        """Disk space in use only because of this image."""
+        """Total size in bytes of the deleted files that are kept on disk, because the backup has not read them yet."""
         self._directory = directory
         self._prefix = os.path.join(os.path.abspath(directory), "")
         self._excluded = [glob for name in (RETAINED, *excluded) for glob in (name, f"{name}/*")]
         self._entries: dict[str, _Entry | None] = {}
-        """None marks a path that did not exist, is excluded, or has been read."""
+        """The state of each path when the backup began, by relative path.
+
+        The value is None if the path did not exist, is excluded, or has already been read.
+        """
         self._complete = False
         self._failure = ""
         self._link_numbers = count()
@@ -66,7 +82,10 @@ class DirectoryImage:
         release_retained(self._directory)
 
     def scan(self) -> dict[str, int | None]:
-        """Return file sizes by relative path, sorted, with None for directories. Raises `BackupError`, `OSError`."""
+        """List the files that existed when the backup began, with their sizes then, sorted by relative path.
+
+        Directories have the size None. Raises `BackupError`, `OSError`.
+        """
         self._walk(self._directory)
         with self._lock:
             self._complete = True
@@ -75,7 +94,11 @@ class DirectoryImage:
 
     @contextmanager
     def open(self, name: str) -> Iterator[BinaryIO]:
-        """Open a scanned file, once. Only the scanned size belongs to the image. Raises `BackupError`, `OSError`."""
+        """Open a file that `scan` has listed.
+
+        Each file may be opened once, and must be read only up to the size that `scan` reported. Raises `BackupError`,
+        `OSError`.
+        """
         with self._lock:
             self._check()
             entry = self._entries[name]
@@ -94,12 +117,12 @@ class DirectoryImage:
             entry.link.unlink()
 
     def before_write(self, path: Path) -> None:
-        """Record the current length."""
+        """Record the length of a file before it is appended to."""
         with self._observing():
             self._record(path)
 
     def before_remove(self, path: Path) -> None:
-        """Keep the file's contents reachable."""
+        """Hard-link a file that is about to be deleted, so that the backup can still read it."""
         with self._observing():
             entry = self._record(path)
             if entry and entry.size is not None and not entry.link:
@@ -110,7 +133,10 @@ class DirectoryImage:
                 self.retained_bytes += entry.size
 
     def before_truncate(self, path: Path, size: int) -> None:
-        """Invalidate the image if it loses bytes, which only the rollback of an incomplete write causes."""
+        """Fail the running backup if truncating a file to `size` removes bytes that the backup must contain.
+
+        Only the rollback of an incomplete write does that.
+        """
         with self._observing():
             entry = self._record(path)
             if entry and not entry.link and size < (entry.size or 0):
@@ -118,7 +144,7 @@ class DirectoryImage:
 
     @contextmanager
     def _observing(self) -> Iterator[None]:
-        """An error fails the backup, never the write."""
+        """Hold the lock for the block, and turn an `OSError` into a failure of the backup instead of the write."""
         with self._lock:
             try:
                 yield

@@ -32,7 +32,10 @@ MAX_INFO_BYTES = 1 << 16
 
 
 class ArchiveReader:
-    """One pass over an archive. The constructor and all methods raise `ArchiveError` and `OSError`."""
+    """Verifies or extracts an archive in one pass.
+
+    The constructor and all methods raise `ArchiveError` and `OSError`.
+    """
 
     def __init__(self, source: BinaryIO, progress: Callable[[int], None] = lambda _: None) -> None:
         """Read backup.json. `progress` receives the number of bytes read so far."""

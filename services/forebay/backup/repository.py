@@ -1,14 +1,17 @@
-"""The backups of one service in object storage. Everything blocks, and raises `BackupError` or `OSError`.
+"""Stores the backups of one service at a location in object storage.
 
-NAME.tar     the archive
-NAME.json    its backup.json, written once the archive has been read back; without it, the archive does not count
-writer       the identity of the only installation that may add backups, if the location is exclusive
+All operations block, and raise `BackupError` or `OSError`. The location holds these objects:
+
+    NAME.tar     the archive of one backup
+    NAME.json    the archive's backup.json, written once the archive has been read back; without it, the backup
+                 does not count as verified
+    writer       the identity of the only installation that may add backups, if the location is reserved for one
 
 Other objects and subdirectories are left alone.
 
-Two services must not share a location. A service that starts without data therefore gives itself a random origin, which
-mirrors and restores keep. A backup's name ends in a hash of the origin and of the service's kind, namespace and name.
-A backup is refused if its location contains a backup with another hash.
+Two services must not share a location. To detect that, a service that starts without data gives itself a random ID,
+called its origin. Its mirrors and restored copies keep that ID. A backup's name ends in a hash of the origin and of the
+service's kind, namespace and name. A new backup is refused if the location contains a backup with another hash.
 """
 
 import re
@@ -32,23 +35,30 @@ from forebay.runtime.object_storage.transfer import Upload, open_object, part_si
 from forebay.util.bucket_uris import is_azure_or_google
 
 RETRIES = 5
-"""Their delays stay well below the time for which a service waits for a stalled backup."""
+"""Number of retries of a request to object storage.
+
+Their delays total well below the time for which a service waits for a stalled backup.
+"""
 MAX_WRITER_BYTES = 128
 
 
 class Reservation(NamedTuple):
-    """Reserves a location for one installation. A restored copy has the same name and data, but not this identity."""
+    """Reserves a backup location, so that only one installation of a service writes backups there.
+
+    An installation is identified by its writer ID. The service's name and data cannot identify it, because a restored
+    copy has the same ones.
+    """
 
     writer: str
     previous: str = ""
-    """The writer that it may replace."""
+    """The writer ID of an earlier installation. If it holds the backup location, the new writer may take it over."""
 
 
 class BackupRepository:
-    """One location, such as `s3://backups/shop/main`. Objects with other names are never touched."""
+    """The backups at one location, such as `s3://backups/shop/main`. Other objects there are never touched."""
 
     def __init__(self, location: str, environment: Mapping[str, str]) -> None:
-        """`environment` has the variables with the endpoint and the credentials. Raises `LocationError`."""
+        """Open a location with the endpoint and credentials in `environment`. Raises `LocationError`."""
         if not re.fullmatch(LOCATION.pattern, location):
             shown = "" if "@" in location or "?" in location else f" {location!r}"
             raise LocationError(f"invalid location{shown}: expected {LOCATION.expected}")
@@ -77,7 +87,7 @@ class BackupRepository:
     def find(self, name: str = "") -> StoredBackup:
         """Return the named backup, or the latest verified one."""
         backups = self.backups()
-        if found := [each for each in backups if (each.name == name if name else each.verified)]:
+        if found := [backup for backup in backups if (backup.name == name if name else backup.verified)]:
             return found[-1]
         remedy = f"name one of its archives, such as {backups[-1].name}" if backups else "check the location"
         raise BackupError(f"{self.location} has no {f'backup {name}' if name else 'verified backup'}: {remedy}")
@@ -87,7 +97,10 @@ class BackupRepository:
         return open_object(self._store, f"{self._prefix}{backup.name}.tar", backup.size, self._bucket_uri)
 
     def begin(self, info: BackupInfo, reservation: Reservation | None = None) -> Upload:
-        """Start to upload an archive. Raises `LocationError` if the location is for other data, or another writer."""
+        """Start uploading a backup archive, and return the upload.
+
+        Raises `LocationError` if the location has backups of other data, or is reserved for another installation.
+        """
         service, name = f"{info.kind} {info.namespace}/{info.name}", backup_name(info)
         if not info.origin:
             raise LocationError(f"{service} does not identify its data: upgrade it, or check its catalog.json")
@@ -125,7 +138,7 @@ class BackupRepository:
             self._store.put(key, reservation.writer.encode())
 
     def commit(self, info: BackupInfo, upload: Upload) -> StoredBackup:
-        """Complete an upload, read it back with all checksums, and only then mark it as verified."""
+        """Finish uploading a backup, download it again to check all checksums, and only then mark it as verified."""
         upload.complete()
         backup = StoredBackup(backup_name(info), upload.size, verified=True)
         try:
@@ -141,14 +154,17 @@ class BackupRepository:
         return backup
 
     def prune(self, new: StoredBackup, keep_last: int, keep_for: timedelta, keep: str = "") -> list[StoredBackup]:
-        """Delete and return the backups that a new one makes unnecessary, except the one named `keep`."""
-        old = [each for each in expired(self.backups(), new, keep_last, keep_for) if each.name != keep]
+        """Apply the retention rules after the backup `new` was stored, and return the deleted backups.
+
+        The backup named `keep` is never deleted.
+        """
+        old = [backup for backup in expired(self.backups(), new, keep_last, keep_for) if backup.name != keep]
         for backup in old:
             self._delete(backup)
         return old
 
     def _delete(self, backup: StoredBackup) -> None:
-        # In this order, the next backup finishes an interrupted deletion.
+        # The verification record goes first, so that the next backup finishes an interrupted deletion.
         for key in (f"{self._prefix}{backup.name}.{suffix}" for suffix in ("json", "tar")):
             with suppress(FileNotFoundError), converted(f"delete {self._bucket_uri}/{key}"):
                 self._store.delete(key)

@@ -16,9 +16,15 @@ from forebay.backup.reader import ArchiveReader
 from forebay.msgstore import RealDisk
 
 STAGING = ".restore"
-"""Holds unverified files. It is beside the target so that a rename can put them in place."""
+"""Name of the directory for files that are not verified yet.
+
+It is beside the target so that a rename can put them in place.
+"""
 RESTORED = "restored"
-"""An empty file that makes a Store give its queues new incarnations at its next start. The Store then deletes it."""
+"""Name of the empty marker file that a restore leaves in the data directory.
+
+At its next start, a Store that finds it gives each queue a new incarnation ID, and deletes the file.
+"""
 
 
 def restore(archive: ArchiveReader, target: Path) -> None:
@@ -49,7 +55,10 @@ def _check_empty(target: Path) -> None:
 
 @contextmanager
 def _staging(parent: Path) -> Iterator[Path]:
-    """Provide an empty directory. The lock proves that an existing one was left by a killed restore."""
+    """Provide an empty staging directory, and delete those that a killed restore left.
+
+    A lock excludes other restores.
+    """
     staging = parent / STAGING
     staging.mkdir(exist_ok=True)
     with (staging / "restore.lock").open("a") as lock:

@@ -9,7 +9,7 @@ from forebay.backup.archive import BackupInfo
 
 
 class StoredBackup(NamedTuple):
-    """An archive in a location. Sorting puts the oldest first."""
+    """A backup archive in object storage. Instances sort from oldest to newest."""
 
     name: str
     size: int
@@ -22,12 +22,15 @@ class StoredBackup(NamedTuple):
 
     @property
     def source(self) -> str:
-        """See `source_of`."""
+        """Hash that identifies the backed-up service and its data, as computed by `source_of`."""
         return self.name.partition("-")[2]
 
 
 def source_of(info: BackupInfo) -> str:
-    """Return what the backups of one service share. A fresh volume differs by its origin, a clone by its name."""
+    """Return the hash that identifies a service and its data, and appears in the names of all its backups.
+
+    It differs for a fresh volume, whose data has a new random ID, and for a clone, which has another name.
+    """
     return hashlib.sha256(f"{info.kind}/{info.namespace}/{info.name}/{info.origin}".encode()).hexdigest()[:12]
 
 
@@ -39,7 +42,10 @@ def backup_name(info: BackupInfo) -> str:
 def expired(
     backups: Sequence[StoredBackup], new: StoredBackup, keep_last: int, keep_for: timedelta
 ) -> list[StoredBackup]:
-    """Return the backups that `new`, which is one of them, makes unnecessary. Only verified ones count as kept."""
-    own = sorted(each for each in backups if each.source == new.source and each.name <= new.name)
-    kept = {*[each for each in own if each.verified][-keep_last:], new}
-    return [each for each in own if each not in kept and (not each.verified or new.created - each.created > keep_for)]
+    """Return the backups that the retention rules delete once the backup `new` exists.
+
+    Only verified backups count toward `keep_last`.
+    """
+    own = sorted(old for old in backups if old.source == new.source and old.name <= new.name)
+    kept = {*[old for old in own if old.verified][-keep_last:], new}
+    return [old for old in own if old not in kept and (not old.verified or new.created - old.created > keep_for)]

@@ -21,14 +21,20 @@ log = structlog.stdlib.get_logger(__name__)
 STALL_SECONDS = 60.0
 """Timeout for the client to accept one response."""
 STALLED = "the client did not read"
-"""Identifies the error after that timeout, which has no reason of its own."""
+"""Start of the error message for a backup whose client has read nothing for `STALL_SECONDS`.
+
+Clients match this text, since the error has no reason code of its own.
+"""
 
 
 class BackupServicer(BackupServiceServicer):
     """Serves backups of one data directory."""
 
     def __init__(self, directory: Path, source: Callable[[], BackupSource | None]) -> None:
-        """`source` returns None until the data is open, or raises the `ServiceError` to answer with."""
+        """Serve backups of `directory`.
+
+        `source` returns None until the data is open, or raises the `ServiceError` to answer with.
+        """
         self._directory = directory
         self._source = source
         self._running = False
@@ -50,7 +56,7 @@ class BackupServicer(BackupServiceServicer):
         self._stopping = True
 
     async def Backup(self, request: pb.BackupRequest, context: Context) -> None:
-        """Stream an archive; see the proto."""
+        """Stream a backup archive of the service's data directory to the client."""
         export = BackupExport(self._directory, self._admit(request.kind))
         self._running = True
         log.info("backup started")
@@ -84,7 +90,7 @@ class BackupServicer(BackupServiceServicer):
                 if self._stopping:
                     raise BackupError("the service is shutting down")
                 await _send(context, pb.BackupResponse(data=data, estimated_bytes=export.estimated_bytes))
-                # Not earlier, because clients read backup.json from the first response.
+                # Heartbeats start only now, because clients read backup.json from the first response.
                 send_heartbeats(context, lambda: pb.BackupResponse(estimated_bytes=export.estimated_bytes))
         finally:
             await asyncio.shield(asyncio.wrap_future(self._thread.submit(chunks.close)))
