@@ -17,7 +17,7 @@ from forebay.runtime import configure_logs
 from forebay.util.termination import SIGNAL_EXIT_BASE, exit_now
 
 CLEANUP_SECONDS = 2.0
-"""Time that a command gets after Ctrl-C, e.g. to send its acknowledgements."""
+"""Seconds that a command gets to clean up after Ctrl-C or SIGTERM, e.g. to send its acknowledgements."""
 
 
 def run_call(command: Coroutine[Any, Any, None]) -> None:
@@ -30,7 +30,7 @@ def run_call(command: Coroutine[Any, Any, None]) -> None:
 
 
 async def _terminable(command: Coroutine[Any, Any, None]) -> None:
-    """Let SIGTERM cancel the command as Ctrl-C does, and then end the process as it would have at once."""
+    """Run a command so that SIGTERM first cancels it, as Ctrl-C does, and only then terminates the process."""
     previous = signal.getsignal(signal.SIGTERM)
     is_fatal = previous is signal.SIG_DFL or os.getpid() == 1
     task = asyncio.current_task()
@@ -41,7 +41,7 @@ async def _terminable(command: Coroutine[Any, Any, None]) -> None:
 
     def terminate(number: int, frame: FrameType | None) -> None:
         nonlocal is_terminated
-        if not is_terminated:  # Wrappers such as `timeout` send it twice.
+        if not is_terminated:  # Wrappers such as `timeout` send the signal twice.
             is_terminated = True
             _exit_after(CLEANUP_SECONDS, number)
             task.get_loop().call_soon_threadsafe(task.cancel)

@@ -18,7 +18,11 @@ STANDARD_INPUT = Path("-")
 
 
 def check_readable(paths: Iterable[Path], remedy: str) -> None:
-    """Raise `OSError` if a file cannot be read, or `CliError` with `remedy` if its name may have been meant as text."""
+    """Check that files can be read.
+
+    Raises `CliError` with `remedy` if a path names no file, as when the user meant it as text, and `OSError` for other
+    errors.
+    """
     for path in paths:
         try:
             # Opening and closing a pipe would disconnect its writer.
@@ -31,9 +35,10 @@ def check_readable(paths: Iterable[Path], remedy: str) -> None:
 
 
 def open_input(path: Path) -> BufferedReader:
-    """Open a file, or standard input for `-`.
+    """Open a file for reading, or standard input if the path is `-`.
 
-    Not `sys.stdin` itself: Python aborts if a thread is still reading that when the program ends.
+    Standard input gets a new file object. Using `sys.stdin` would be unsafe, because Python aborts if a thread is still
+    reading from that object when the program ends.
     """
     return open(sys.stdin.fileno(), "rb", closefd=False) if path == STANDARD_INPUT else path.open("rb")
 

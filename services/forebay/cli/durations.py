@@ -7,7 +7,10 @@ import typer
 
 
 def parse_seconds(text: str) -> float:
-    """Return the seconds of `30s`, `1h30m`, `0.5s` or `30`. Raises `ValueError`, with a remedy in its message."""
+    """Convert a duration such as `30s`, `1h30m`, `0.5s` or `30` to seconds.
+
+    Raises `ValueError`, with a remedy in its message.
+    """
     try:
         seconds = float(text.removesuffix("s"))
     except ValueError:
@@ -29,7 +32,10 @@ def duration_option(
     may_be_empty: bool = False,
     panel: str | None = None,
 ) -> Any:
-    """Return an option whose value is a number of seconds from `low` to `high`, or None if it is empty."""
+    """Return an option whose value is a number of seconds from `low` to `high`.
+
+    With `may_be_empty`, an empty value gives None.
+    """
 
     def duration(value: str | float) -> float | None:
         if may_be_empty and value == "":

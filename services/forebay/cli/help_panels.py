@@ -7,7 +7,10 @@ from typer.core import TyperGroup
 
 
 def in_panels(panels: Mapping[str, Sequence[str]]) -> type[TyperGroup]:
-    """Return a group class that lists commands under these headings, in this order, followed by any others."""
+    """Return a Typer group class whose help page lists the commands under headings.
+
+    `panels` maps each heading to its command names, in display order. Commands without a heading come last.
+    """
     headings = {name: heading for heading, names in panels.items() for name in names}
 
     class Group(TyperGroup):

@@ -73,17 +73,20 @@ class Application(typer.Typer):
 
 
 def _narrowed(application: typer.Typer, words: Sequence[str]) -> typer.Typer:
-    """Return a copy with only the command or group that `words` select, since Typer builds them all on each run."""
+    """Return a copy of the Typer application with only the command or group that the command line selects.
+
+    This speeds up the start, because Typer builds every registered command on each run.
+    """
     first = words[0] if words else ""
     narrowed = copy(application)
-    narrowed.registered_groups = [copy(each) for each in application.registered_groups if each.name == first]
-    for each in narrowed.registered_groups:
-        if each.typer_instance:
-            each.typer_instance = _narrowed(each.typer_instance, words[1:])
+    narrowed.registered_groups = [copy(entry) for entry in application.registered_groups if entry.name == first]
+    for entry in narrowed.registered_groups:
+        if entry.typer_instance:
+            entry.typer_instance = _narrowed(entry.typer_instance, words[1:])
     narrowed.registered_commands = [
-        each
-        for each in application.registered_commands
-        if (each.name or get_command_name(getattr(each.callback, "__name__", ""))) == first
+        command
+        for command in application.registered_commands
+        if (command.name or get_command_name(getattr(command.callback, "__name__", ""))) == first
     ]
     return narrowed if narrowed.registered_groups or narrowed.registered_commands else application
 

@@ -1,7 +1,8 @@
-"""Converts a stream of lines that begins with a byte order mark, as Windows writes them, to plain UTF-8.
+"""Converts text input that begins with a byte order mark, as is common on Windows, to plain UTF-8.
 
-Binary data can begin with the same bytes. A stream is therefore converted only if its first line is text in the marked
-encoding. Any other stream passes byte for byte, with a warning if it may be UTF-16.
+Binary data can begin with the same bytes as such a mark. The input is therefore converted only if its first line is
+valid text in the encoding that the mark indicates. All other input passes unchanged, with a warning if it may be
+UTF-16.
 """
 
 import codecs
@@ -20,7 +21,10 @@ _NOT_TEXT = re.compile(r"[\x00-\x08\x0e-\x1a\ufffd]")
 
 
 def as_utf8(chunks: Iterator[bytes], path: Path) -> Iterator[bytes]:
-    """Yield the chunks, converted if they are marked text. Raises `InputError` if UTF-16 text is damaged."""
+    """Yield the chunks of a stream, converted to plain UTF-8 if they are text with a byte order mark.
+
+    Any other stream is passed on unchanged. Raises `InputError` if UTF-16 text is damaged.
+    """
     head = b""
     while _is_undecided(head) and (chunk := next(chunks, b"")):
         head += chunk
@@ -42,7 +46,10 @@ def as_utf8(chunks: Iterator[bytes], path: Path) -> Iterator[bytes]:
 
 
 def _is_undecided(head: bytes) -> bool:
-    """Return whether more input is needed. A complete line never waits for the next one."""
+    """Return whether more input is needed to tell if a stream is text with a byte order mark.
+
+    A complete first line is always enough.
+    """
     if not head.startswith(_MARKS):
         return any(mark.startswith(head) for mark in _MARKS)
     is_split = head.startswith(UTF16_MARKS) and len(head) % 2 == 1

@@ -44,7 +44,7 @@ _FILES = typer.Option(
 )
 FilesOption = Annotated[list[Path], _FILES]
 AnyFilesOption = Annotated[list[Path] | None, _FILES]
-"""Optional variant, for commands that have an alternative input."""
+"""The option that names manifest files, in an optional form for commands that can run without them."""
 DataOption = Annotated[
     Path, typer.Option("--data", metavar="DIR", envvar="FOREBAY_DATA", help="Directory for persistent data.")
 ]

@@ -16,7 +16,10 @@ from forebay.cli.terminal import echo, echo_json
 from forebay.util.printable import printable_line, printable_text
 
 MAX_PADDED_WIDTH = 64
-"""A wider cell of a listing shifts only its own row."""
+"""Maximum width to which `print_listing` pads a table column.
+
+A longer cell is printed in full, and pushes the later cells of its row to the right.
+"""
 
 
 class PlainConsole(Console):
@@ -59,7 +62,10 @@ def print_table(title: str, columns: Sequence[str], rows: Iterable[Sequence[obje
 
 
 def print_listing(columns: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
-    """Print a table that may have thousands of rows. No cell is shortened, so that names can be copied."""
+    """Print a table that may have thousands of rows.
+
+    Cells are printed in full, so that users can copy names from them.
+    """
     lines = [[column.removeprefix(">") for column in columns]]
     lines += [[printable_line(str(cell)) for cell in row] for row in rows]
     for index, column in enumerate(columns):

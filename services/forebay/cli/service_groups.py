@@ -15,15 +15,25 @@ from forebay.cli.store import commands as store
 
 
 class ServiceGroup(NamedTuple):
-    """Commands that call a service. The plugin offers each one that has the parameters `address` and `tls`."""
+    """A group of `forebay` commands that call a service, such as `forebay store`.
+
+    The kubectl plugin also offers each command of the group that has the parameters `address` and `tls`.
+    """
 
     commands: typer.Typer
     kinds: tuple[str, ...]
-    """The kinds that they can call; empty for all. A name without a kind is looked up in the first one first."""
+    """The kinds of service that this group's commands can call, or an empty tuple for all kinds.
+
+    A name without a kind means the service of the first kind if there is one. Otherwise it must be unique among the
+    other kinds.
+    """
     example: str
-    """The service in the plugin's examples."""
+    """The service name that the examples in the kubectl plugin's help use for these commands."""
     local_parameters: tuple[str, ...] = ()
-    """Parameters for running without a service, which the plugin omits."""
+    """Names of the command parameters that are only for running without a service.
+
+    The kubectl plugin leaves them out, because it always calls a service in the cluster.
+    """
 
 
 SERVICE_GROUPS = {

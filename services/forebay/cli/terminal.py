@@ -12,7 +12,7 @@ def echo(*values: object, sep: str = " ", err: bool = False) -> None:
 
 
 def echo_line(text: str) -> None:
-    """Like `echo`, for text with a client's names, whose line feeds must not forge further lines."""
+    """Print text as one line. Line feeds are escaped, so that a name from a client cannot forge further lines."""
     echo(printable_line(text))
 
 
@@ -33,7 +33,10 @@ def echo_body(body: bytes) -> None:
 
 
 def _write_all(data: bytes) -> None:
-    """Write to standard output. With PYTHONUNBUFFERED, a signal cuts a write short, and its message would be lost."""
+    """Write all bytes to standard output.
+
+    With PYTHONUNBUFFERED, a signal can cut a single write short, and the rest of a message would be lost.
+    """
     rest = memoryview(data)
     while rest:
         rest = rest[sys.stdout.buffer.write(rest) :]

@@ -37,7 +37,7 @@ class AnnounceOptions:
     numwant: int | None
 
     def message(self) -> pb.ClientAnnounce:
-        """Build the announce. Raises `InputError`."""
+        """Build the gRPC announce message from the command-line arguments. Raises `InputError`."""
         event = "UNSPECIFIED" if self.event is ClientEvent.NONE else self.event.upper()
         random_id = PEER_ID_PREFIX + secrets.token_bytes(ID_BYTES - len(PEER_ID_PREFIX))
         return pb.ClientAnnounce(
@@ -134,7 +134,7 @@ async def show_forwarders(enabled: Sequence[str], address: str, tls: Path | None
             await announcer.enable(name)
         forwarders = await announcer.forwarders()
     if output is Output.JSON:
-        print_json([readable(each) for each in forwarders])
+        print_json([readable(forwarder) for forwarder in forwarders])
         return
     columns = (
         "forwarder",

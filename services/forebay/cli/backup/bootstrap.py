@@ -1,4 +1,7 @@
-"""Carries out `spec.restoreFrom` in an init container, which runs before every start of a pod."""
+"""Restores the backup that a service's `spec.restoreFrom` names onto a pod's volume.
+
+This runs in an init container before every start of the pod, so it first checks whether a restore is needed.
+"""
 
 import asyncio
 import shutil
@@ -39,7 +42,11 @@ from forebay.store.storage import INDEXES
 POLL_SECONDS, ANSWER_SECONDS = 1.0, 5.0
 POLLS_PER_LINE = 30
 YIELD_SECONDS = 15.0
-"""After this time, a pod leaves the restore to a silent one with a lower number. A new pod's first calls often fail."""
+"""Seconds after which a pod stops waiting for an unreachable pod with a lower ordinal, and skips the restore.
+
+The pod with the lower ordinal then restores the backup. The pod does not give up at once, because the first calls of a
+new pod often fail even if the other pod is running.
+"""
 EMPTY_STORAGE = (
     PERSISTENT,
     TRANSIENT,
@@ -50,13 +57,23 @@ EMPTY_STORAGE = (
     wal_files.GUARD,
 )
 EMPTY_REPLICA = frozenset({LOCK, state_file.NAME, reserve.NAME, DATA, *(f"{DATA}/{name}" for name in EMPTY_STORAGE)})
-"""The paths that a replica creates when it starts, apart from `PREALLOCATED`."""
+"""The paths that exist in the data directory of a Store replica that has started but has no data.
+
+The directories in `PREALLOCATED` are not listed.
+"""
 PREALLOCATED = frozenset({f"{DATA}/{INDEXES}", f"{DATA}/{wal_files.DIRECTORY}"})
-"""Directories that have files from the start, which hold no messages as long as there is no catalog and no queue."""
+"""Directories in which a Store creates files as soon as it starts, before it has any data.
+
+They are ignored when deciding whether a volume is empty. Their files cannot contain messages as long as the Store has
+no catalog file and no queue.
+"""
 
 
 async def reason_to_skip(kind: str, name: str, directory: Path, config: Path, tls: Path | None) -> str:
-    """Return why the pod of the service NAMESPACE/NAME restores nothing, or an empty string. It reads no backup."""
+    """Return why no backup should be restored onto this pod's volume, or an empty string if one should.
+
+    `name` is the service's NAMESPACE/NAME. No backup is read.
+    """
     if kind not in BACKUP_KINDS:
         raise InputError(f"invalid kind {kind!r}", "Specify Store or Outfeed.")
     if has_data(directory):
@@ -80,12 +97,18 @@ async def _ask(pods: StorePods, name: str) -> ReplicaStatus | None:
 
 
 def has_data(directory: Path) -> bool:
-    """Return whether a service has data, also under another name, which it adopts."""
+    """Return whether a pod's volume has data, in `directory` or in a sibling directory.
+
+    A sibling directory is named after another service. It counts because this service would adopt its data.
+    """
     return not all(map(_is_blank, (directory, *siblings(directory))))
 
 
 def _is_blank(directory: Path) -> bool:
-    """Return whether a directory has at most a lock, and the empty storage of a replica that never had a primary."""
+    """Return whether a data directory is absent or has no data.
+
+    A lock file does not count as data, and neither does the empty storage of a replica that never had a primary.
+    """
     state = state_file.read(directory)
     if state is None:
         return not directory.exists() or _has_only(directory, {LOCK})
@@ -93,7 +116,10 @@ def _is_blank(directory: Path) -> bool:
 
 
 def _has_only(directory: Path, allowed: Collection[str], prefix: str = "") -> bool:
-    """Return whether a tree has no other paths. Unlike `rglob`, it takes no unreadable directory for an empty one."""
+    """Return whether a directory tree contains only `allowed` paths.
+
+    Unlike `rglob`, this raises an error for an unreadable directory.
+    """
     return all(
         name.removesuffix(".new") in allowed and (not path.is_dir() or _has_only(path, allowed, f"{name}/"))
         for path in directory.iterdir()
@@ -102,14 +128,18 @@ def _has_only(directory: Path, allowed: Collection[str], prefix: str = "") -> bo
 
 
 async def clear_blank(directory: Path) -> None:
-    """Empty a directory that has no data, as a restore requires. Raises `SettingsError` if it is in use."""
+    """Delete the lock and placeholder files from a data directory without data, because a restore needs it empty.
+
+    Raises `SettingsError` if it is in use.
+    """
     lock = DataDirectoryLock(directory)
     await lock.take()
     try:
         if _is_blank(directory):
             if (directory / DATA).exists():
                 shutil.rmtree(directory / DATA)
-            for name in (reserve.NAME, state_file.NAME, LOCK):  # in this order, it stays blank if interrupted
+            # In this order, an interrupted cleanup still leaves a blank directory.
+            for name in (reserve.NAME, state_file.NAME, LOCK):
                 (directory / name).unlink(missing_ok=True)
     finally:
         await lock.release()
@@ -118,11 +148,14 @@ async def clear_blank(directory: Path) -> None:
 async def replica_to_copy(
     name: str, peers: Sequence[str], ask: Callable[[str], Awaitable[ReplicaStatus | None]]
 ) -> str:
-    """Say which replica supplies this pod's data. It is empty once all others prove empty.
+    """Return why this Store pod should copy another replica's data instead of restoring a backup.
 
-    Empty replicas elect no primary without this pod, so their answers stay true during the restore. Any pod can be
-    the last to lose its volume. A pod does not answer during this check, so of several only the first keeps
-    waiting.
+    Returns "" if all other replicas are empty, and the backup should be restored. The empty replicas stay empty during
+    the restore, because they elect no primary without this pod.
+
+    A pod that does not answer may have newer data than the backup, so this function waits for it. However, a pod cannot
+    answer while it runs this check itself. To avoid a deadlock between such pods, only the pod with the lowest name
+    keeps waiting.
     """
     polls = 0
     yield_at = time.monotonic() + YIELD_SECONDS
@@ -142,7 +175,11 @@ async def replica_to_copy(
 
 
 def restore_stored(repository: BackupRepository, name: str, kind: str, directory: Path, *, allow_empty: bool) -> str:
-    """Restore the named backup or the latest, and return its name. A `BackupError` or `OSError` leaves nothing."""
+    """Restore the named backup or the latest, and return its name.
+
+    With `allow_empty` and no `name`, return an empty string if there are no backups. After a `BackupError` or
+    `OSError`, no partial data remains.
+    """
     if allow_empty and not name and not repository.backups():
         echo(f"Nothing is restored: {repository.location} has no backups")
         return ""

@@ -46,7 +46,10 @@ def store(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Back up the persistent messages of all durable queues, including detached ones."""
+    """Back up the persistent messages of all durable queues.
+
+    The backup includes detached queues, which have left the configuration but whose messages the Store still keeps.
+    """
     _back_up("Store", file, address, tls, output)
 
 
@@ -148,7 +151,10 @@ def bootstrap(
     report: ReportOption = None,
     optional_ca: OptionalCaOption = None,
 ) -> None:
-    """Restore a backup onto a pod's volume, unless the service has data. This carries out `spec.restoreFrom`."""
+    """Restore a backup onto a pod's volume, unless the service has data already.
+
+    This command implements the field `spec.restoreFrom` of a Store or an Outfeed.
+    """
     import asyncio
 
     from forebay.cli.backup.bootstrap import reason_to_skip, restore_stored

@@ -31,7 +31,10 @@ from forebay.runtime.object_storage.transfer import Upload
 
 @contextmanager
 def open_repository(location: str, optional_ca: Path | None = None) -> Iterator[BackupRepository]:
-    """Provide a location with this process's credentials. An error that no retry can help becomes `InputError`."""
+    """Open the backups at a location, with this process's credentials.
+
+    A `LocationError`, which a retry cannot fix, becomes an `InputError`.
+    """
     try:
         with _trusting(optional_ca):
             yield BackupRepository(location, os.environ)
@@ -41,7 +44,7 @@ def open_repository(location: str, optional_ca: Path | None = None) -> Iterator[
 
 @contextmanager
 def _trusting(authority: Path | None) -> Iterator[None]:
-    """Add a CA to those that this process trusts, unless its file is absent or empty."""
+    """Make this process also trust the CA certificates in the file `authority`, unless it is absent or empty."""
     if not (authority and authority.exists() and authority.read_bytes().strip()):
         yield
         return
@@ -63,7 +66,7 @@ async def upload_backup(
     output: Output,
     reservation: Reservation | None = None,
 ) -> None:
-    """Stream a service's backup into a location, verify it, and call `prune` with `retention`."""
+    """Upload a service's backup to object storage, verify it, and delete the backups outside `retention`."""
     started: tuple[BackupInfo, Upload] | None = None
 
     def write(data: bytes) -> None:
@@ -98,12 +101,14 @@ async def upload_backup(
 
 
 def print_backups(repository: BackupRepository, output: Output) -> None:
-    """Print the backups of a location, oldest first."""
+    """Print the backups that are kept at a location in object storage, oldest first."""
     backups = repository.backups()
     if output is Output.JSON:
-        print_json([{"backup": each.name, "bytes": each.size, "verified": each.verified} for each in backups])
+        print_json([{"backup": backup.name, "bytes": backup.size, "verified": backup.verified} for backup in backups])
         return
-    lines = (f"{each.name}  {decimal(each.size):>10}  {'' if each.verified else 'not '}verified" for each in backups)
+    lines = (
+        f"{backup.name}  {decimal(backup.size):>10}  {'' if backup.verified else 'not '}verified" for backup in backups
+    )
     echo("\n".join(lines) or f"{repository.location} has no backups.")
 
 

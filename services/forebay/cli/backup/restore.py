@@ -23,7 +23,10 @@ STANDARD_STREAM = Path("-")
 
 
 def verify_file(file: Path) -> ArchiveReader:
-    """Check a whole archive, and return its finished reader. Raises `ArchiveError`, `OSError`."""
+    """Verify a whole backup file, and return the reader, which has the backup's metadata and file count.
+
+    Raises `ArchiveError`, `OSError`.
+    """
     with _reading(file, "Verifying") as archive:
         archive.verify()
     return archive

@@ -20,12 +20,14 @@ from forebay.runtime.errors import UnimplementedError
 
 
 async def back_up(kind: str, file: Path, address: str, tls: Path | None, output: Output) -> None:
-    """Save the backup of a running service as `save_archive` does."""
+    """Save the backup of a running service to a new file, or to standard output."""
     await save_archive("Backed up", lambda sink: stream_backup(kind, address, tls, sink.write), file, output)
 
 
 async def save_archive(action: str, copy: Callable[[BinaryIO], Awaitable[None]], file: Path, output: Output) -> None:
-    """Let `copy` write to standard output, or to a new file that appears once it is synced and verified.
+    """Save a backup archive to a new file or to standard output.
+
+    The function `copy` writes the archive's bytes. The file gets its final name only after it is synced and verified.
 
     Raises `CliError`, `ServiceError`, `ArchiveError` or `OSError`.
     """
@@ -45,7 +47,10 @@ async def save_archive(action: str, copy: Callable[[BinaryIO], Awaitable[None]],
 
 
 async def stream_backup(kind: str, address: str, tls: Path | None, write: Callable[[bytes], object]) -> None:
-    """Pass a service's backup to `write`, which runs in a thread. An empty `kind` accepts either kind."""
+    """Download a running service's backup, and pass each chunk to `write`, which runs in a thread.
+
+    `kind` is `Store` or `Outfeed`, or empty to accept either.
+    """
     done = 0
 
     async def receive(response: BackupResponse) -> None:
@@ -66,7 +71,10 @@ async def stream_backup(kind: str, address: str, tls: Path | None, write: Callab
 
 @contextmanager
 def _new_file(file: Path) -> Iterator[tuple[Path, BinaryIO]]:
-    """Provide a private temporary file, which becomes `file` if the block succeeds."""
+    """Yield a temporary file that only this user can read, as its path and an open stream.
+
+    If the `with` block succeeds, the file is renamed to `file`.
+    """
     _check_absent(file)
     if not file.parent.is_dir():
         raise InputError(f"the directory {file.parent} does not exist", "Create it, or specify another file.")

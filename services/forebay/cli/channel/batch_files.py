@@ -1,7 +1,11 @@
-"""Takes over the file to which innd writes the lines that it could not pass to a channel. innd never reads it.
+"""Imports the batch file of innd, INN's news server, into the journal of `forebay channel`.
 
-innd closes a full pipe in the middle of a line, and starts that file with the rest. The channel that got the first part
-therefore leaves it beside the journal, and the next one joins the two.
+innd normally writes one line per article to the channel process through a pipe. If it cannot, it writes the lines to a
+batch file, which it never reads again.
+
+When the pipe is full, innd may close it in the middle of a line and write the rest of that line to the batch file. The
+channel process therefore saves the first part of the line in a file next to its journal. The next channel process joins
+the two parts.
 """
 
 import glob
@@ -21,12 +25,16 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class BatchFiles:
-    """The batch file as it was at the start of this channel, and those that earlier channels have not finished."""
+    """The batch files in which innd has saved the article lines that it could not pass to `forebay channel`.
+
+    They include files that earlier runs of the channel did not finish importing.
+    """
 
     def __init__(self, path: Path) -> None:
-        """Rename the file, so that innd starts a new one. It has closed the file before it started the channel.
+        """Take over the batch file at `path` by renaming it, so that INN's server (innd) starts a new file.
 
-        Raises `OSError` if the directory cannot be changed.
+        innd saves article lines in this file when it cannot pass them to `forebay channel`. It has closed the file
+        before it starts the command. Raises `OSError` if the directory cannot be changed.
         """
         with suppress(FileNotFoundError):
             path.rename(f"{path}{TAKEN}{time.time_ns()}")
@@ -34,7 +42,10 @@ class BatchFiles:
         self._has_joined = False
 
     def move_into(self, journal: Journal) -> None:
-        """Append the files to the journal, and delete them. Raises `OSError`, after which it can be called again."""
+        """Append the lines of innd's batch files to the channel's journal, and delete the files.
+
+        Raises `OSError`, after which it can be called again.
+        """
         while len(self._paths) > 1:
             self._move_first(journal, "")
         if self._has_joined:
@@ -49,7 +60,11 @@ class BatchFiles:
         self._has_joined = True
 
     def keep_cut(self, journal: Journal, line: str) -> bool:
-        """Leave the first part of a line for the next channel. Returns False if an earlier one is still there."""
+        """Save an incomplete last line from innd, so that the next run of `forebay channel` can complete it.
+
+        The previous run may have saved such a line too. If that line has not been imported yet, this method saves
+        nothing and returns False.
+        """
         if self._has_joined:
             journal.beside("cut").write_bytes(line.encode("utf-8", "surrogateescape"))
         return self._has_joined
@@ -65,13 +80,20 @@ class BatchFiles:
 
 
 def report_cut(line: str) -> str:
-    """Warn of a line without an end, and return it. It is still of use if it has its storage token."""
+    """Log a warning that an input line may have been truncated, and return the line unchanged.
+
+    The line can still be used if it contains the whole storage token, which is INN's key for the article.
+    """
     log.warning("the input ends in the middle of a line, which may have been cut", line=line[:1000])
     return line
 
 
 def _lines(path: Path, start: str) -> Iterator[str]:
-    """Yield the lines of a file, the first one after `start` if it is the rest of that."""
+    """Yield the lines of a batch file, in which INN's innd has saved the input that it could not send to the channel.
+
+    `start` is the first part of a line that innd cut off when it closed the pipe. It is joined to the file's first
+    line, unless that line is a new one.
+    """
     with path.open("rb") as file:
         while data := file.readline(MAX_LINE_BYTES + 1):
             line = _text(data).removeprefix("\ufeff")

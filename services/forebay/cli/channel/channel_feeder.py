@@ -29,9 +29,13 @@ from forebay.util.plurals import Count
 READ_BATCH = 100
 """Number of articles to read from the spool at once."""
 IGNORED_INSTRUCTIONS = frozenset({"newgroup", "rmgroup", "reload"})
-"""Commands about groups and newsfeeds, for which a channel has no state."""
+"""The innd commands that the channel ignores, because it keeps no state about newsgroups or newsfeeds."""
 RETRY_FOREVER = OfferSettings(retry_timeout=math.inf)
-"""While the outfeed is unavailable, the input waits in the journal, or else in innd."""
+"""Client settings with which the channel retries an offer of articles indefinitely.
+
+No input is lost while the outfeed is unavailable. It waits in the channel's journal file or, without a journal, in
+INN's innd.
+"""
 log = structlog.stdlib.get_logger(__name__)
 
 
@@ -44,7 +48,10 @@ class ChannelTarget(NamedTuple):
 
 
 class ChannelFeeder:
-    """Offers the articles named by input lines to an outfeed, in order. Call `run` once."""
+    """Reads news articles from INN's spool, and offers them to an outfeed in order.
+
+    Each input line names one article. Call `run` only once.
+    """
 
     def __init__(
         self,
@@ -56,11 +63,15 @@ class ChannelFeeder:
         follow_sites: bool = False,
         batches: BatchFiles | None = None,
     ) -> None:
-        """With `follow_sites`, an article goes to the Peerfeeds of the sites on its line, whatever their rules say."""
+        """Create the feeder.
+
+        With `follow_sites`, an article goes to the Peerfeeds of the sites that its input line names, regardless of
+        those Peerfeeds' rules.
+        """
         self.accepted = 0
         self.rejected = 0
         self.unconfirmed = 0
-        """Number of articles without a verdict when `run` ended."""
+        """Number of articles that the outfeed had not confirmed when `run` ended."""
         self.missing = 0
         """Number of articles that were no longer in the spool."""
         self.skipped = 0
@@ -77,15 +88,18 @@ class ChannelFeeder:
         self._reading: deque[str] = deque()
         """Lines whose articles are being read from the spool."""
         self._sent: deque[str] = deque()
-        """Lines whose articles await a verdict."""
+        """Input lines whose articles were offered to the outfeed and await its response."""
         self._settled = asyncio.Event()
         self._progress = asyncio.Event()
         self._offering = client.offer(self._articles(), RETRY_FOREVER)
 
     async def run(self, grace: float) -> None:
-        """Run until the input ends and all articles are confirmed, or no verdict follows for `grace` seconds.
+        """Offer the articles to the outfeed until the input has ended and the outfeed has confirmed them all.
 
-        Raises `IncompleteError` if unconfirmed lines remain (the journal, if any, keeps them), or `ServiceError`.
+        After the input has ended, stop early if the outfeed does not respond to any article for `grace` seconds.
+
+        Raises `IncompleteError` if some input lines are still unconfirmed, or `ServiceError`. The journal file, if
+        there is one, keeps the unconfirmed lines.
         """
         following = asyncio.ensure_future(self._follow(self._offering))
         ended = asyncio.ensure_future(self._lines.ended.wait())
@@ -106,16 +120,19 @@ class ChannelFeeder:
             )
 
     def interrupt(self) -> None:
-        """Stop reading, and let `run` end after its grace period even if the journal cannot be written."""
+        """Stop reading input, and let `run` return after its grace period, even if the journal cannot be written."""
         self._interrupted = True
         self._lines.stop()
 
     def _must_stay(self) -> bool:
-        """Return whether an exit would lose lines, because a full disk has kept them out of the journal."""
+        """Return whether the channel must keep running, because some unconfirmed input is not in its journal yet.
+
+        This happens when the disk is full.
+        """
         return bool(self._journaled and not self._interrupted and not self._journaled.secure(self._unconfirmed()))
 
     async def _makes_progress(self, following: "asyncio.Future[None]", grace: float) -> bool:
-        """Return whether a verdict arrives, or the stream ends, within `grace` seconds."""
+        """Return whether the outfeed responds to an article, or the stream ends, within `grace` seconds."""
         self._progress.clear()
         progress = asyncio.ensure_future(self._progress.wait())
         done, _ = await asyncio.wait((following, progress), timeout=grace, return_when=asyncio.FIRST_COMPLETED)
@@ -123,7 +140,10 @@ class ChannelFeeder:
         return bool(done)
 
     async def _finish_input(self) -> tuple[int, bool]:
-        """Return the number of unconfirmed lines, and whether a journal has them all."""
+        """Stop reading input, and return the number of input lines that the outfeed has not confirmed.
+
+        The second result says whether all of those lines are saved in the journal file.
+        """
         if self._journaled:
             return await self._journaled.close(self._unconfirmed())
         self._lines.stop()
@@ -183,7 +203,10 @@ class ChannelFeeder:
         return True
 
     def _next(self) -> Instruction | list[ArticleRef]:
-        """Return the next command, or a batch of the article references before it."""
+        """Parse the next input lines, and return either one innd command or a batch of article references.
+
+        A batch ends before the next command. Invalid lines are logged and skipped.
+        """
         run: list[ArticleRef] = []
         while self._unread and len(run) < READ_BATCH:
             line = self._unread.popleft()
@@ -251,7 +274,10 @@ class ChannelFeeder:
 async def run_channel(
     target: ChannelTarget, spool: NewsSpool, journal: Path | None, *, follow_sites: bool, batch: Path | None = None
 ) -> None:
-    """Offer the articles named on standard input until it ends or SIGTERM arrives. Raises `IncompleteError`."""
+    """Run `forebay channel`: offer the articles named on standard input to the outfeed.
+
+    It runs until the input ends or SIGTERM arrives. Raises `IncompleteError`.
+    """
     batches = BatchFiles(batch) if batch else None
     async with AsyncExitStack() as stack:
         client = await stack.enter_async_context(OutfeedClient.connect(target.address, target.tls))

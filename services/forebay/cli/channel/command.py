@@ -64,11 +64,16 @@ def channel(
 ) -> None:
     """Feed articles from innd to an outfeed. Replaces innfeed in a channel feed (Tc, Tx) in newsfeeds.
 
-    Each line of standard input names an article by storage token or path (Wn), then its sites. Lines that
-    start with ! are commands, which run once all earlier articles are confirmed: !flush applies to all peers; !flush,
-    !pause (or !drop) and !resume (or !begin) followed by names apply to those peers. innd sends commands to an exploder
-    (Tx) on `ctlinnd send`, flush, drop and begin. While the outfeed is unavailable, the input is read into the journal.
-    Without one, it is not read.
+    Each line of standard input names an article by storage token or path (the newsfeeds flag Wn), followed by the sites
+    that should receive it.
+
+    A line that starts with ! is a command, which runs once the outfeed has confirmed all earlier articles. !flush alone
+    applies to all peers. !flush, !pause (or !drop) and !resume (or !begin) can be followed by the names of the peers to
+    apply to. If the feed is an exploder (Tx), innd sends such commands when you run `ctlinnd send`, flush, drop or
+    begin.
+
+    While the outfeed is unavailable, the input is saved in the --journal file. Without a journal, no input is read
+    until the outfeed is back.
     """
     from forebay.cli.async_runner import run_call, run_loop
     from forebay.cli.channel.channel_feeder import ChannelTarget, offer_article, run_channel

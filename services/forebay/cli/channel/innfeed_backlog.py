@@ -17,21 +17,27 @@ from forebay.migration.inn.site_names import resource_name
 from forebay.util.plurals import Count
 
 DROPPED = "innfeed-dropped."
-"""Prefix of the files in which innfeed lists articles that it had no peer for, each followed by its sites."""
+"""Name prefix of the files in which INN's innfeed records the articles for which it had no peer.
+
+Each line of such a file names an article, followed by the sites that should have received it.
+"""
 READ_LINES = 1000
 
 
 class BacklogFile:
-    """One of innfeed's files, `PEER`, `PEER.input` or `PEER.output`, as a source of lines that end with their site."""
+    """Reads one of innfeed's backlog files (`PEER`, `PEER.input` or `PEER.output`) as channel input.
+
+    Each returned line names an article and ends with the site that should receive it.
+    """
 
     def __init__(self, path: Path) -> None:
         self.path = path
         self.site = path.stem if path.suffix in (".input", ".output") else path.name
-        """Empty if the lines name their own sites."""
+        """Name of the peer site whose backlog this file is. Empty if each line names its own sites."""
         if path.name.startswith(DROPPED):
             self.site = ""
         self.listed_sites: set[str] = set()
-        """The sites that the lines read so far name themselves."""
+        """The names of the destination sites (news peers) that have appeared so far in this backlog file."""
         self.complete = False
         """Whether the file was read to its end."""
         self.ended = asyncio.Event()
@@ -65,7 +71,10 @@ class BacklogFile:
 
 
 def backlog_files(directory: Path) -> list[BacklogFile]:
-    """Return the non-empty files, each peer's in the order that innfeed sends them. Raises `InputError`, `OSError`."""
+    """Return innfeed's non-empty backlog files, with each peer's files in the order that innfeed sends them.
+
+    Raises `InputError` if innfeed is still running, and `OSError`.
+    """
     paths = [path for path in directory.iterdir() if path.is_file() and path.stat().st_size]
     for lock in (path for path in paths if path.suffix == ".lock"):
         with suppress(ValueError, OverflowError):
@@ -78,7 +87,9 @@ def backlog_files(directory: Path) -> list[BacklogFile]:
 
 
 async def take_over(target: ChannelTarget, spool: NewsSpool, directory: Path) -> None:
-    """Queue every file's articles and print the counts. The files are not changed.
+    """Offer the articles in innfeed's backlog files to the outfeed, and print the counts for each file.
+
+    The files are not changed.
 
     Raises `IncompleteError` if an article that is still in the spool was not queued, or if the spool has none of them.
     """

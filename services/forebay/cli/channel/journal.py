@@ -16,7 +16,10 @@ import structlog
 from forebay.cli.blocking_input import in_daemon_thread
 
 COMPACT_BYTES = 8 << 20
-"""Size of the lines read, above which the journal is rewritten with only the unconfirmed lines."""
+"""Bytes of already read lines above which the journal file is compacted.
+
+Compaction keeps only the lines that the outfeed has not confirmed.
+"""
 READ_BYTES = 1 << 16
 WRITE_LINES = 1000
 
@@ -24,7 +27,9 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class Journal:
-    """A locked file, which is read as a queue. A second channel waits until the first exits.
+    """A file that queues the input lines of `forebay channel` until the outfeed confirms their articles.
+
+    It is locked, so a second channel process waits until the first exits.
 
     Entries survive a process crash but not a machine crash, which would also lose the pipe from innd.
     """
@@ -32,9 +37,12 @@ class Journal:
     def __init__(self, path: Path) -> None:
         self.path = path
         self.added = 0
-        """Number of lines so far, including those of the previous run. Some of those may have been confirmed."""
+        """Total number of lines added to the journal, including those that the previous process left in the file.
+
+        The outfeed may already have confirmed the articles of those older lines.
+        """
         self.taken = 0
-        """Number of lines that `read` has returned."""
+        """Number of journal lines that the method `read` has returned so far."""
         self._lock = -1
         self._file = -1
         self._offset = 0
@@ -55,7 +63,7 @@ class Journal:
         os.close(self._lock)
 
     def beside(self, suffix: str) -> Path:
-        """Return the path of a file that belongs to the journal."""
+        """Return the journal's path with `.suffix` appended, for an auxiliary file such as its lock."""
         return self.path.with_name(f"{self.path.name}.{suffix}")
 
     @property
@@ -65,7 +73,10 @@ class Journal:
 
     @property
     def needs_compaction(self) -> bool:
-        """Whether a rewrite is due. It copies the unread lines, so it waits until it frees as much as that."""
+        """Whether the journal should be rewritten.
+
+        A rewrite copies the unread lines, so it is only due once it would free at least as many bytes as it copies.
+        """
         return self._offset - self._compacted_offset > max(COMPACT_BYTES, self._size - self._offset)
 
     def read(self, limit: int) -> list[str]:
@@ -94,11 +105,14 @@ class Journal:
         self.added += count
 
     def sync(self) -> None:
-        """Make the lines durable. Raises `OSError`."""
+        """Flush the journal file to disk (fsync). Raises `OSError`."""
         os.fsync(self._file)
 
     def rewrite(self, lines: Iterable[str]) -> None:
-        """Atomically replace the lines that have been read. Raises `OSError`, leaving the journal unchanged."""
+        """Atomically rewrite the journal file, so that it contains `lines` followed by the lines not read yet.
+
+        Raises `OSError` on failure, in which case the journal is unchanged.
+        """
         head = _encoded(lines)
         self._compacted_offset = self._offset  # A failure is not repeated after every verdict.
         if head or self.unread:
@@ -133,7 +147,10 @@ class Journal:
         self._file = os.open(self.path, os.O_RDWR | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o640)
 
     def _count_lines(self) -> None:
-        """Count the lines, and remove the rest of one that a crash has cut, so that the next is not joined to it."""
+        """Count the journal's lines, and remove a last line that a crash left incomplete.
+
+        The next line would otherwise be appended to it.
+        """
         at = end = 0
         while data := os.pread(self._file, READ_BYTES, at):
             if count := data.count(b"\n"):

@@ -1,4 +1,7 @@
-"""Passes the input through the journal, so that innd can go on writing however long the outfeed is unavailable."""
+"""Buffers the input of `forebay channel` in a journal file.
+
+INN's innd, which writes that input, can then continue writing for as long as the outfeed service is unavailable.
+"""
 
 import asyncio
 from collections import deque
@@ -15,15 +18,23 @@ RETRY_SECONDS = 1.0
 """Time between attempts to write to a full disk."""
 BATCH_RETRY_SECONDS = 30.0
 MAX_INSTRUCTIONS = 10_000
-"""Commands that may wait in memory. Beyond them, the input is not read."""
+"""Maximum number of innd commands, such as `!flush`, that wait in memory. Reading pauses at this limit."""
 MAX_LINES_AFTER_STOP = 10_000
-"""A channel that is told to stop leaves a longer journal to the next one, because it could take hours."""
+"""Maximum number of unread journal lines that `forebay channel` still processes after it is told to stop.
+
+If more lines are waiting, it leaves them in the journal file for its next start, because sending their articles could
+take hours.
+"""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class JournaledInput:
-    """A `LineSource`. While the journal cannot be written, the input is read only as fast as its lines are taken."""
+    """A source of input lines that buffers them on disk.
+
+    Each line is appended to the journal file as it arrives, and `take` reads it back from there. If the file cannot be
+    written, lines are passed to `take` directly, and the input is read only as fast as `take` is called.
+    """
 
     def __init__(self, source: LineSource, journal: Journal, batches: BatchFiles | None = None) -> None:
         self.ended = source.ended
@@ -31,10 +42,13 @@ class JournaledInput:
         self._journal = journal
         self._batches = batches
         self._instructions: deque[tuple[int, str]] = deque()
-        """Each with the number of the journal's lines that precede it."""
+        """Commands that wait to be run, each with the number of journal lines that precede it."""
         self._unwritten: list[str] = []
         self._has_bypassed = False
-        """Whether unconfirmed lines may have been taken that the journal lacks."""
+        """Whether `take` has returned lines that are not in the journal file, because writing them failed.
+
+        The outfeed may not have confirmed those lines yet, so the journal may be missing unconfirmed input.
+        """
         self._is_failing = False
         self._is_stopped = False
         self._added = asyncio.Event()
@@ -44,7 +58,10 @@ class JournaledInput:
         self._following.add_done_callback(lambda _: self._added.set())
 
     async def take(self) -> list[str]:
-        """See `LineSource`. Raises `OSError`."""
+        """Wait for and return the next lines, or an empty list at the end of the input. Raises `OSError`.
+
+        After `stop`, the list is also empty if the journal has more than `MAX_LINES_AFTER_STOP` unread lines.
+        """
         if self._is_stopped and self._journal.unread > MAX_LINES_AFTER_STOP:
             return []
         while not (lines := self._next()):
@@ -69,17 +86,20 @@ class JournaledInput:
         return lines
 
     def stop(self) -> None:
-        """See `LineSource`."""
+        """Stop reading input."""
         self._is_stopped = True
         self._source.stop()
 
     def needs_compaction(self, *, is_settled: bool) -> bool:
-        """Return whether to call `compact`. `is_settled` says that no line awaits a verdict."""
+        """Return whether the journal file should be rewritten without its confirmed lines.
+
+        `is_settled` means that no line awaits the outfeed's response.
+        """
         # A full disk has no room for a copy, and may be full of confirmed lines. Emptying the journal needs no room.
         return self._journal.needs_compaction or (self._is_failing and is_settled and not self._journal.unread)
 
     def compact(self, unconfirmed: Sequence[str]) -> bool:
-        """Keep only these of the lines that have been taken, and return whether that has succeeded."""
+        """Remove the lines already read from the journal, except `unconfirmed`. Returns whether that succeeded."""
         try:
             self._journal.rewrite(unconfirmed)
         except OSError as error:
@@ -89,11 +109,18 @@ class JournaledInput:
         return True
 
     def secure(self, unconfirmed: Sequence[str]) -> bool:
-        """Return whether the journal has the whole input and these lines, after an attempt to add them."""
+        """Return whether the input has ended and is safely stored in the journal file.
+
+        `unconfirmed` has the input lines that the outfeed has not confirmed. If the journal may lack some of them, this
+        method first tries to write them.
+        """
         return self._following.done() and (not self._has_bypassed or self.compact(unconfirmed))
 
     async def close(self, unconfirmed: Sequence[str]) -> tuple[int, bool]:
-        """Save the rest of the input. Returns the number of unconfirmed lines, and whether the journal has them all."""
+        """Stop reading, and save the remaining input in the journal file.
+
+        Returns the number of lines that the outfeed has not confirmed, and whether the journal contains all of them.
+        """
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -127,7 +154,7 @@ class JournaledInput:
         return lines
 
     def _write(self) -> bool:
-        """Append the unwritten lines to the journal, and return whether none are left."""
+        """Append the input lines that are still in memory to the journal file. Returns whether that succeeded."""
         if not self._unwritten:
             return True
         if len(self._instructions) >= MAX_INSTRUCTIONS:

@@ -14,10 +14,10 @@ class LineSource(Protocol):
     """A source of input lines."""
 
     ended: asyncio.Event
-    """Set when the input ends. Buffered lines can still be taken."""
+    """An event that is set when the input has ended. `take` can still return buffered lines."""
 
     async def take(self) -> list[str]:
-        """Wait for and return the next lines; empty at the end of the input."""
+        """Wait for the next input lines and return them. Returns an empty list at the end of the input."""
 
     def stop(self) -> None:
         """Stop reading input."""
@@ -40,7 +40,10 @@ class ArticleRef:
 
     @property
     def sites(self) -> list[str]:
-        """The sites that innd chose (`W*`): the fields after the location and the message ID."""
+        """Return the names of the peer sites to which innd wants the article sent (newsfeeds flag `W*`).
+
+        They are the fields after the article's location and message ID.
+        """
         words = self.line.split()
         last = max(at for at, word in enumerate(words) if word == self.location or word.startswith("<"))
         return words[last + 1 :]
@@ -59,14 +62,14 @@ class ArticleRef:
 
 @dataclass(frozen=True, slots=True)
 class Instruction:
-    """A command to run once all earlier articles are confirmed."""
+    """A command from innd, such as `!flush`, which runs once the outfeed has confirmed all earlier articles."""
 
     verb: str
     arguments: tuple[str, ...] = ()
 
 
 def is_instruction(line: str) -> bool:
-    """Return whether a line is a command."""
+    """Return whether an input line is a command from innd, such as `!flush`, and not an article reference."""
     return line.lstrip().startswith(INSTRUCTION)
 
 
@@ -76,9 +79,10 @@ def starts_with_token(line: str) -> bool:
 
 
 def read_line(line: str) -> ArticleRef | Instruction:
-    """Parse a line. Raises `ValueError` if it is neither a command nor an article reference.
+    """Parse an input line from INN's innd into a command or a reference to an article.
 
-    A storage token may be in any field, regardless of the order of the `W` flag; a path must be first.
+    An article is named by a storage token or by a file path. A token may be in any field of the line, but a path must
+    be the first field. Raises `ValueError` if the line is neither a command nor an article reference.
     """
     if len(line) > MAX_LINE_BYTES:
         raise ValueError(f"the line is over the limit of {MAX_LINE_BYTES >> 20} MiB")

@@ -15,10 +15,13 @@ from forebay.cli.outfeed.article_formats import TERMINATOR, normalize_article
 from forebay.outfeed.incoming.article import stated_message_id
 
 MAX_FILE_BYTES = 16 << 20
-"""No outfeed accepts a larger article."""
+"""Maximum size of an article file. No outfeed accepts a larger article."""
 SM = Path("/usr/lib/news/bin/sm")
 _NO_SPOOL = ("cannot initialize storage manager", "open of ")
-"""Errors that `sm` prints if it finds no spool or inn.conf. With -q, it is silent about missing articles."""
+"""Error texts with which INN's `sm` program reports that it cannot find the article spool or inn.conf.
+
+A missing article prints no error, because `sm` is run with -q.
+"""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -27,22 +30,25 @@ class NewsSpool:
     """A reader for INN's spool. It keeps no files open."""
 
     def __init__(self, sm: Path = SM, directory: Path = Path()) -> None:
-        """`directory` is the base for relative paths."""
+        """Create a reader that runs the program `sm`, and resolves relative article paths against `directory`."""
         self._sm = sm
         self._directory = directory
 
     async def read(self, articles: Sequence[ArticleRef]) -> list[bytes | OSError | None]:
-        """Return the articles with CRLF line endings, None for each that no longer exists, or why a file is unreadable.
+        """Read articles from INN's spool, and return one result for each.
+
+        A result is the article with CRLF line endings, None if it no longer exists, or the `OSError` of an unreadable
+        file.
 
         Raises `ConfigurationError` if `sm` cannot be run or finds no spool.
         """
         stored = {article.location: article for article in articles if article.is_token}
         by_token = await self._by_tokens(list(stored.values())) if stored else {}
-        files = iter(await asyncio.to_thread(self._files, [each.location for each in articles if not each.is_token]))
+        files = iter(await asyncio.to_thread(self._files, [ref.location for ref in articles if not ref.is_token]))
         return [by_token.get(article.location) if article.is_token else next(files) for article in articles]
 
     async def _by_tokens(self, articles: Sequence[ArticleRef]) -> dict[str, bytes]:
-        """Return the articles that exist, by token."""
+        """Fetch articles with INN's `sm` program, and return those that still exist, by storage token."""
         tokens = [article.location for article in articles]
         found, is_complete = await self._retrieve(tokens)
         if len(found) == len(tokens):
@@ -58,7 +64,10 @@ class NewsSpool:
         return await self._by_tokens(articles[:half]) | await self._by_tokens(articles[half:])
 
     async def _retrieve(self, tokens: Sequence[str]) -> tuple[list[bytes], bool]:
-        """Return those of the articles that exist, and whether `sm` looked for all of them without a problem."""
+        """Run INN's `sm` program to fetch articles by their storage tokens.
+
+        Returns the articles that were found, and whether `sm` finished without reporting a problem.
+        """
         try:
             process = await asyncio.create_subprocess_exec(
                 self._sm, "-R", "-q", *tokens, stdin=DEVNULL, stdout=PIPE, stderr=PIPE

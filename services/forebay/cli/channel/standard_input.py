@@ -10,7 +10,7 @@ from forebay.cli.channel.lines import MAX_LINE_BYTES, UnendedLine
 
 READ_BYTES = 1 << 16
 READ_AHEAD = 4
-"""Maximum number of buffered reads. Beyond it, the writer blocks."""
+"""Maximum number of chunks read from standard input and not yet consumed. Beyond it, the writing process blocks."""
 
 
 class StandardInput:
@@ -24,7 +24,7 @@ class StandardInput:
         self._read: deque[bytes] = deque()
         self._rest = b""
         self.ended = asyncio.Event()
-        """Set when reading stops. Buffered lines can still be taken."""
+        """An event that is set when standard input is no longer read. `take` can still return buffered lines."""
         self._thread = threading.Thread(target=self._follow, name="standard input", daemon=True)
 
     def start(self) -> None:

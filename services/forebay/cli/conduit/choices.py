@@ -13,7 +13,7 @@ class CongestionChoice(StrEnum):
 
 
 class SlowChoice(StrEnum):
-    """Values of `--slow`."""
+    """The values of `--slow`, which says what happens when `forebay conduit sub` reads samples too slowly."""
 
     DROP = "drop"
     HOLD = "hold"
@@ -21,7 +21,7 @@ class SlowChoice(StrEnum):
 
 
 class OverflowChoice(StrEnum):
-    """Values of `--overflow`."""
+    """The values of `--overflow`, which says what happens when a durable subscription is full."""
 
     BLOCK = "block"
     DROP_OLDEST = "drop-oldest"
@@ -35,7 +35,7 @@ class ModeChoice(StrEnum):
 
 
 class KindChoice(StrEnum):
-    """Values of `--kind`."""
+    """The values of `--kind`, which limits `forebay conduit declarations` to one kind of declaration."""
 
     RESOURCE = "resource"
     PUBLISHER = "publisher"

@@ -1,4 +1,4 @@
-"""Connects the commands for durable subscriptions."""
+"""Creates the client for the commands that manage durable subscriptions."""
 
 from pathlib import Path
 
@@ -7,7 +7,11 @@ from forebay.client.secret import lists_pods_of
 
 
 def durable_client(address: str, tls: Path | None) -> ConduitClient:
-    """Return a client. It searches the pods if `tls` is a mounted Secret, and `address` that Secret's own."""
+    """Return a client for the durable subscriptions of a ConduitNode.
+
+    A subscription can be on any of the node's pods. The client searches all pods if `tls` is the directory of a mounted
+    client Secret, which lists them, and `address` is the address in that Secret.
+    """
     if tls and lists_pods_of(address, tls):
         return ConduitClient.from_secret(tls)
     return ConduitClient.connect(address, tls)

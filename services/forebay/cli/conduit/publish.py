@@ -64,7 +64,7 @@ class PublishCounts:
     problem: str = ""
 
     def add(self, published: PublishResult) -> None:
-        """Count the outcome of a batch."""
+        """Add the sample counts of one published batch to the totals, and keep the first reported problem."""
         self.accepted += published.accepted
         self.spilled += published.spilled
         self.dropped += published.dropped
@@ -73,7 +73,10 @@ class PublishCounts:
         self.problem = self.problem or published.problem
 
     def add_totals(self, unmatched: int, lost: int, *, durable: bool) -> None:
-        """Take the publisher's counters. Call it last, because they rise while samples are in flight."""
+        """Record the publisher's final counts of samples without a subscriber (`unmatched`) and of `lost` samples.
+
+        Call this after publishing has finished, because both counts can still rise while samples are in flight.
+        """
         self.unmatched = unmatched
         self.lost = max(self.lost, lost)
         if lost and not self.problem:
@@ -96,7 +99,7 @@ class PublishCounts:
             raise IncompleteError(self.problem)
 
     async def confirm(self, drained: Awaitable[None]) -> None:
-        """Wait for the subscribers' acknowledgements, and record their absence."""
+        """Wait for the subscribers' acknowledgements, and record a problem if samples are lost or time runs out."""
         try:
             async with asyncio.timeout(DRAIN_SECONDS):
                 await drained
@@ -107,7 +110,11 @@ class PublishCounts:
 
 
 async def wait_for_subscribers(obstacle: Callable[[], Awaitable[str]], seconds: float) -> str:
-    """Wait until there is no obstacle to publishing. Return the one that remains after `seconds`, or ""."""
+    """Wait up to `seconds` until samples can be delivered to a subscriber.
+
+    The function `obstacle` is called repeatedly, and returns the reason why delivery is not possible yet. This function
+    returns an empty string on success, and the last reason after a timeout.
+    """
     deadline = asyncio.get_running_loop().time() + seconds
     while (found := await obstacle()) and asyncio.get_running_loop().time() < deadline:  # noqa: ASYNC110
         await asyncio.sleep(POLL_INTERVAL)

@@ -53,11 +53,14 @@ class SamplePrinter:
 
     @property
     def finished(self) -> bool:
-        """Whether the limit is reached."""
+        """Whether the number of printed samples has reached `--limit`."""
         return self._left == 0
 
     def show(self, uri: str, rid: int, peer_id: bytes, samples: Sequence[bytes], position: int = 0) -> int:
-        """Print samples and return how many. `position` is that of the first, in a durable subscription."""
+        """Print the samples that fit within `--limit`, and return how many were printed.
+
+        For a durable subscription, `position` is the sequence number of the first sample.
+        """
         shown = samples[: self._left]
         for offset, sample in enumerate(shown):
             self._print(uri or f"#{rid}", peer_id, sample, position and position + offset)
@@ -68,7 +71,10 @@ class SamplePrinter:
 
     @contextmanager
     def reporting_surplus(self) -> Iterator[None]:
-        """Report the samples beyond the limit in one notice, instead of the client's warning about unread samples."""
+        """Return a context that reports on exit how many samples arrived beyond `--limit`.
+
+        Inside the context, the client library's own warning about those unread samples is suppressed.
+        """
         loggers = [logging.getLogger(name) for name in UNREAD_LOGGERS]
         for logger in loggers:
             logger.addFilter(self._filter_unread)
@@ -81,7 +87,10 @@ class SamplePrinter:
             echo(f"({Count(self._surplus, 'sample')} beyond --limit not printed)", err=True)
 
     def report_missed(self, missed: int, cause: str) -> None:
-        """Print a notice if the total of dropped samples has increased. It stays out of machine-readable output."""
+        """Print a notice if `missed`, the total number of dropped samples, has increased.
+
+        With raw or JSON output, the notice goes to standard error.
+        """
         if missed > self._missed:
             echo(
                 f"({Count(missed - self._missed, 'sample')} dropped: {cause})",

@@ -50,11 +50,19 @@ async def list_subscriptions(address: str, tls: Path | None, output: Output) -> 
     async with durable_client(address, tls) as client:
         found = await client.subscriptions()
     if output is Output.JSON:
-        print_json([message_to_dict(each) for each in found])
+        print_json([message_to_dict(status) for status in found])
         return
     rows = [
-        (each.name, each.uri, each.samples, each.payload_bytes, each.dropped, _consumer(each), each.problem)
-        for each in found
+        (
+            status.name,
+            status.uri,
+            status.samples,
+            status.payload_bytes,
+            status.dropped,
+            _consumer(status),
+            status.problem,
+        )
+        for status in found
     ]
     print_table("", COLUMNS, rows)
 
@@ -88,7 +96,7 @@ def _print(status: pb.SubscriptionStatus, output: Output) -> None:
         ("incarnation", status.incarnation),
         ("samples", _usage(status.samples, status.max_samples)),
         ("bytes", _usage(status.payload_bytes, status.max_bytes)),
-        # An older node does not report it.
+        # An older node does not report the stored bytes.
         ("bytes in Redis", _usage(status.stored_bytes, status.max_stored_bytes) if has_stored_bytes else ""),
         ("overflow", next((choice.value for choice, value in OVERFLOWS.items() if value == status.overflow), "")),
         ("acknowledged up to", str(status.acknowledged)),

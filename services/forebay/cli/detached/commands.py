@@ -1,4 +1,7 @@
-"""`forebay detached`: the data of queues and peers that have left the configuration."""
+"""Defines the `forebay detached` commands, which list, reattach and purge detached data.
+
+Detached data is the messages that a service still keeps for a queue or peer that was removed from its configuration.
+"""
 
 from typing import Annotated
 
@@ -46,7 +49,10 @@ def reattach(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Attach detached data to a StoreQueue or Peerfeed. The target can also be created afterward."""
+    """Give the retained messages of a removed queue or peer to a StoreQueue or Peerfeed.
+
+    That StoreQueue or Peerfeed does not have to exist yet: you can create it afterward.
+    """
     from forebay.cli import async_runner
     from forebay.cli.detached import views
 

@@ -12,7 +12,7 @@ from forebay.util.plurals import Count
 
 
 async def list_detached(address: str, tls: Path | None, output: Output) -> None:
-    """Print the detached data of a service."""
+    """Print the data that a service still keeps for queues or peers that have left its configuration."""
     async with LifecycleClient.connect(address, tls) as client:
         found = await client.detached()
     if output is Output.JSON:
@@ -24,7 +24,7 @@ async def list_detached(address: str, tls: Path | None, output: Output) -> None:
 
 
 async def reattach(source: str, target: str, swap: bool, address: str, tls: Path | None, output: Output) -> None:
-    """Attach detached data to a queue or peer, and print the result."""
+    """Give the retained data of a removed queue or peer to the queue or peer `target`, and print the result."""
     async with LifecycleClient.connect(address, tls) as client:
         response = await client.reattach(source, target, swap=swap)
     data = response.data
@@ -38,7 +38,7 @@ async def reattach(source: str, target: str, swap: bool, address: str, tls: Path
 
 
 async def purge_detached(source: str, address: str, tls: Path | None, output: Output) -> None:
-    """Delete detached data."""
+    """Permanently delete the retained data of a removed queue or peer, and print what was deleted."""
     async with LifecycleClient.connect(address, tls) as client:
         data = await client.purge(source)
     if output is Output.JSON:

@@ -132,9 +132,10 @@ def up(
     Without -f, it runs a Store with gRPC, AMQP, MQTT, the management API and the web console, and prints their URLs.
     The login is guest with the password guest, unless FOREBAY_USERNAME and FOREBAY_PASSWORD are set.
 
-    With -f, send SIGHUP or run `forebay apply` to apply changes to the files. Each managed Spill gets an embedded
-    Valkey. A Compaction runs as a child process if it has `archive.interval`, or the job `compact-spill` and a
-    `threshold`. That requires the spark extra.
+    With -f, send SIGHUP or run `forebay apply` to apply changes to the files. For each managed Spill (a Redis server
+    for backlogs), an embedded Valkey is started. A Compaction (a Spark job) runs as a child process in two cases: it
+    sets `archive.interval`, or its job is `compact-spill` and it sets a `threshold`. Running a Compaction requires the
+    spark extra.
     """
     from forebay.cli.hosting.delays import parse_delays
     from forebay.cli.hosting.run import UpOptions, run_up
@@ -157,7 +158,11 @@ def up(
 
 
 def _console_address(text: str | None, broker: "DefaultBroker | None", insecure: bool) -> "Address":
-    """Return where the console listens. Its token is a login, so --listen applies to it."""
+    """Return the web console's listen address.
+
+    By default it uses the same host as the default broker (`--listen`), because the console's access token protects it
+    like a login.
+    """
     if text is not None:
         return console_address("--console", text, insecure or bool(broker and broker.is_public))
     default = console_address("--console", DEFAULT_ADDRESS, insecure)

@@ -19,16 +19,19 @@ ROW_SUFFIXES = {"before": "In", "after": "Out"}
 
 @dataclass
 class BacklogCompaction:
-    """A compaction that starts after all articles have been offered."""
+    """The Spark compaction of `forebay up --compact`, which starts after all articles have been offered."""
 
     location: AbstractContextManager[Sequence[str]]
-    """Provides the job arguments that locate the backlogs."""
+    """A context manager that yields the Spark job's arguments for finding the backlogs in Redis."""
     release: Callable[[], None]
-    """Called when the compaction finishes, fails or is cancelled."""
+    """A callback that lets the services and other compactions that are waiting for this compaction start.
+
+    It is called when the compaction finishes, fails or is cancelled.
+    """
     outcome: JobOutcome = field(default=JobOutcome({}, "the compaction was interrupted"))
 
     async def run(self, offered: asyncio.Event, step: Callable[[str], None] = lambda _: None) -> None:
-        """Wait for `offered`, then compact.
+        """Wait until all articles have been offered, and then run the Spark job that compacts the backlogs.
 
         Errors are recorded in `outcome`, since delivery does not depend on this.
         """
@@ -58,7 +61,7 @@ class BacklogCompaction:
 
 
 def headline(stats: Mapping[str, Any]) -> str:
-    """Return the table title, with the duration and the dropped entries by reason."""
+    """Return the title of a compaction's statistics table: its duration, and the entries dropped or skipped."""
     dropped = ", ".join(f"{count} {reason}" for reason, count in stats["dropped"].items() if count)
     skipped = ", ".join(f"{count} {reason}" for reason, count in stats.get("skipped", {}).items())
     text = f"Compacted the backlogs in {stats['seconds']:.1f} s: dropped {dropped or 'nothing'}"

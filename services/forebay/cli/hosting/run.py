@@ -116,7 +116,10 @@ async def up(config: ServiceGroupConfig, options: UpOptions) -> None:
 
 
 def report_and_log(report: Callable[[], None]) -> None:
-    """Print the summary, and log routine entries, such as the result of a reload, from then on."""
+    """Call `report` to print the startup summary, and then lower the log level to `info`.
+
+    Routine entries, such as the result of a reload, are logged from then on.
+    """
     report()
     configure_logs("info")
 
@@ -124,7 +127,10 @@ def report_and_log(report: Callable[[], None]) -> None:
 def prepare_compaction(
     config: ServiceGroupConfig, group: ServiceGroup, outfeed: Outfeed, others: LocalCompactions
 ) -> BacklogCompaction:
-    """Prepare the compaction of an Outfeed's Spill, and hold the delayed services and other runs until it ends."""
+    """Prepare the Spark job that compacts an Outfeed's backlogs in Redis, for `forebay up --compact`.
+
+    The services whose start is delayed, and the other compactions, do not start until this job has ended.
+    """
     from forebay.cli.spill.location import location_from_manifests  # imports the Redis client
 
     def release() -> None:
@@ -145,7 +151,7 @@ async def feed(
     options: UpOptions,
     on_started: Callable[[], None],
 ) -> str:
-    """Run the services while offering articles to one, then drain them.
+    """Run the services, offer the article files to the Outfeed `identity`, and then shut the services down.
 
     Returns the reason for stopping early, or an empty string.
     """

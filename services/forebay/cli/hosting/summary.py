@@ -44,9 +44,10 @@ def print_summary(
     console: str = "",
     urls: Mapping[str, str] | None = None,
 ) -> None:
-    """Print the services, their addresses and the console's URL. `delayed` names those that start later.
+    """Print the services that have been started, with their addresses and the web console's URL.
 
-    The `urls` of the default broker, by listener, replace the table.
+    `delayed` names the services that will start later. `urls` is given for the default broker, which runs when there
+    are no manifests. It maps each listener to its URL, and is printed instead of the table of services.
     """
     services, rows = [], []
     for resource in resources:
@@ -71,14 +72,20 @@ def print_summary(
 
 
 def warn_if_refused(service: Identity, results: Iterable[ResourceResult]) -> None:
-    """Print what a service could not apply: an address in the summary may belong to another program."""
+    """Print a warning for each setting that a service could not apply.
+
+    For example, an address in the startup summary may be in use by another program.
+    """
     for result in results:
-        for each in result.violations if result.identity == service else ():
-            echo(f"Warning: {result.kind} {result.name}: {each.field}: {each.description}", err=True)
+        for error in result.violations if result.identity == service else ():
+            echo(f"Warning: {result.kind} {result.name}: {error.field}: {error.description}", err=True)
 
 
 def trust_notes(group: ServiceGroup, config: ServiceGroupConfig) -> Iterator[str]:
-    """Yield who needs no login, for each Store whose passwords suggest that everybody does."""
+    """Yield a message for each Store that tells the user which clients can connect without a login.
+
+    Messages are yielded only if logins are in use, that is, if passwords are configured or `--require-login` is set.
+    """
     hosting = config.hosting
     has_password = config.broker.has_login if config.broker else bool(group.manifests.of(StoreUser))
     for resource in group.resources.values() if has_password or hosting.require_login else ():
@@ -87,7 +94,10 @@ def trust_notes(group: ServiceGroup, config: ServiceGroupConfig) -> Iterator[str
 
 
 def report_start(group: ServiceGroup, config: ServiceGroupConfig, output: Output, console: str) -> None:
-    """Print the summary of a group that has started, with the URL of the `console`, and then its warnings."""
+    """Print the startup summary of the services in `group`, followed by the warnings about their configuration.
+
+    `console` is the URL of the web console.
+    """
     urls = config.broker.urls() if config.broker else None
     print_summary(group.resources.values(), config.hosting, config.delays, output, console, urls)
     for note in config.broker.notes() if config.broker else ():

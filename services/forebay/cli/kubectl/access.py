@@ -35,9 +35,9 @@ class Grant(NamedTuple):
     """One authorization rule."""
 
     principal: str
-    """A name, a glob of names, or a reserved word."""
+    """The caller that the rule applies to: a certificate name, a glob of names, or a keyword such as `@clients`."""
     methods: tuple[str, ...]
-    """Methods, globs of methods, or roles."""
+    """The gRPC methods that the rule lets the caller use. Each item is a method name, a glob of names, or a role."""
     clients: tuple[str, ...]
     """The service's clients that the rule matches."""
 
@@ -49,13 +49,13 @@ def show_access(kubectl: Kubectl, reference: str, output: Output) -> None:
         print_json({"open": not found, "rules": [grant._asdict() for grant in found]})
         return
     if found:
-        rows = [(each.principal, " ".join(each.clients) or "none", " ".join(each.methods)) for each in found]
+        rows = [(grant.principal, " ".join(grant.clients) or "none", " ".join(grant.methods)) for grant in found]
         print_table("", ("principal", "clients", "methods"), rows)
     echo(*([] if found else [NO_RULES_NOTE]), APPLY_NOTE, sep="\n")
 
 
 def grants(service: Service) -> list[Grant]:
-    """Return a service's rules, each with the clients that it matches."""
+    """Return a service's authorization rules (`spec.access`), each with the clients that it applies to."""
     return [Grant(rule.principal, rule.methods, matching_clients(rule, service)) for rule in service.spec.access]
 
 
@@ -63,7 +63,7 @@ def matching_clients(rule: AccessRule, service: Service) -> tuple[str, ...]:
     """Return the clients whose principal matches a rule."""
     namespace = service.metadata.namespace
     names = {client: client_principal(client, namespace) for client in client_names(service)}
-    globs = [each.principal for each in expanded([rule], service.kind, namespace, service.spec.clients)]
+    globs = [entry.principal for entry in expanded([rule], service.kind, namespace, service.spec.clients)]
     return tuple(client for client, name in names.items() if any(fnmatchcase(name, glob) for glob in globs))
 
 
@@ -74,7 +74,7 @@ def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, out
     full = full_method(service.kind, method)
     client = principal.partition(".")[0]
     # An exported client can be refused although it is listed, because of a conflict.
-    local = [each for each in service.spec.clients if each not in service.spec.exported_clients]
+    local = [name for name in service.spec.clients if name not in service.spec.exported_clients]
     is_unlisted = is_unlisted_client(principal, service.metadata.namespace, local)
     if is_unlisted and is_admitted(kubectl, service, client):
         is_unlisted = False
@@ -94,28 +94,45 @@ def check_access(kubectl: Kubectl, reference: str, caller: str, method: str, out
 
 
 def limit_at(service: Service, principal: str, method: str) -> str:
-    """Describe the part of a method to which a role limits a principal, or return an empty string."""
+    """Return the restriction that applies when a principal calls a gRPC method, or "" if there is none.
+
+    Some roles allow only part of what a method can do. An example result is "only to send".
+    """
     allowed = allowed_methods(rules_of(service), service.kind, principal)
-    return next((LIMITS[each] for each in allowed if WHOLE.get(each) == method), "")
+    return next((LIMITS[part] for part in allowed if WHOLE.get(part) == method), "")
 
 
 def is_admitted(kubectl: Kubectl, service: Service, client: str) -> bool:
-    """Return whether a service admits a client because it or another one lists it. Raises `KubectlError`."""
-    resources = [Resource(each) for each in kubectl.items(",".join(PLURALS[kind] for kind in SERVICES))]
-    is_listed = any(client in each.spec.get("clients", ()) for each in resources)
+    """Return whether a service accepts the certificate of the named client.
+
+    The client must appear in `spec.clients` of some service in the namespace. It must also not be among the clients
+    that this service refuses. Raises `KubectlError`.
+    """
+    resources = [Resource(body) for body in kubectl.items(",".join(PLURALS[kind] for kind in SERVICES))]
+    is_listed = any(client in resource.spec.get("clients", ()) for resource in resources)
     return is_listed and client not in refused_clients(service, resources)
 
 
 def refused_clients(service: Service, resources: Sequence[Resource]) -> frozenset[str]:
-    """Return the listed clients that a service refuses, given the resources of its namespace."""
-    exported = (client for each in resources for client in each.spec.get("clientNamespaces", ()))
-    own = (each for each in resources if (each.kind, each.name) == (service.kind, service.metadata.name))
-    reported = (client for each in own for client in each.status.get("refusedClients", ()))
+    """Return the names of the clients whose certificates a service refuses.
+
+    A service can refuse a client even though a service in its namespace lists that client in `spec.clients`.
+    `resources` are the resources of that namespace.
+    """
+    exported = (client for resource in resources for client in resource.spec.get("clientNamespaces", ()))
+    own = (
+        resource for resource in resources if (resource.kind, resource.name) == (service.kind, service.metadata.name)
+    )
+    reported = (client for resource in own for client in resource.status.get("refusedClients", ()))
     return refused_exports(service, exported).union(reported)
 
 
 def denial_at(service: Service, principal: str, method: str, *, is_unlisted: bool = False) -> str:
-    """Like `denial_reason`, for the rules of a service and for what its pods may call without a rule."""
+    """Return why a service would refuse a principal's call of a gRPC method, or "" if it would allow it.
+
+    `denial_reason` checks only the access rules. This function also covers the calls between the service's own pods,
+    which need no rule.
+    """
     is_own_pod = principal == server_principal(service.kind, service.metadata.name, service.metadata.namespace)
     if is_own_pod and method in (LINK, *REPLICATION):
         return ""
@@ -125,7 +142,10 @@ def denial_at(service: Service, principal: str, method: str, *, is_unlisted: boo
 
 
 def denial_reason(rules: Sequence[AccessRule], principal: str, method: str, *, is_unlisted: bool = False) -> str:
-    """Return why a principal may not call `package.Service/Method`, or an empty string if it may."""
+    """Return why the access rules forbid a caller (`principal`) to call a gRPC method.
+
+    Returns an empty string if the call is allowed. `method` has the form `package.Service/Method`.
+    """
     authorizer = Authorizer(lambda: rules, OPERATOR)
     authorizer.is_unlisted = lambda _: is_unlisted
     try:

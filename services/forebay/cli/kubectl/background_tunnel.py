@@ -26,7 +26,10 @@ class BackgroundTunnel:
         return self._opened.result()
 
     def close(self) -> None:
-        """Stop the port-forward and delete the files. Any thread may call this, any number of times."""
+        """Stop the port-forward, and delete the client certificate's temporary files.
+
+        This method is thread-safe, and may be called more than once.
+        """
         with suppress(RuntimeError):  # the loop has closed
             self._loop.call_soon_threadsafe(self._cancel_once)
         if self._thread.is_alive():

@@ -1,4 +1,8 @@
-"""Lists everybody who can call a service over gRPC. Each certificate of a namespace is valid at all of its services."""
+"""Lists all identities that can call a service over gRPC.
+
+The list is not limited to the service's own clients, because a certificate issued for one service is also valid at the
+other services of its namespace.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
@@ -25,17 +29,17 @@ OTHER_CLIENT_NOTE = "Note: a client of another service is refused if this servic
 
 
 class Caller(NamedTuple):
-    """Somebody who can call a service."""
+    """An identity that may call a service over gRPC, with a description of what it may call."""
 
     name: str
     source: str
-    """Where its identity comes from."""
+    """Where the caller's identity comes from, such as `spec.clients` or the operator's certificate."""
     principal: str
-    """The name in its certificate, or a glob; empty for StoreUsers."""
+    """The name in the caller's certificate, or a glob pattern for such names. Empty for StoreUsers."""
     access: str
-    """A summary of what it may call."""
+    """A human-readable summary of the caller's roles and of the methods that it may call."""
     methods: Sequence[str] = ()
-    """The methods that `spec.access` allows it."""
+    """The gRPC methods that the service's `spec.access` rules allow this caller to call."""
 
 
 def show_callers(kubectl: Kubectl, reference: str, output: Output) -> None:
@@ -44,15 +48,18 @@ def show_callers(kubectl: Kubectl, reference: str, output: Output) -> None:
     resources = [Resource(body) for body in kubectl.items(",".join(PLURALS[kind] for kind in KINDS))]
     found = callers(service, resources)
     if output is Output.JSON:
-        print_json([each._asdict() for each in found])
+        print_json([caller._asdict() for caller in found])
     else:
-        print_listing(("caller", "source", "may call"), [(each.name, each.source, each.access) for each in found])
-    if any(each.source.startswith(OTHER_CLIENT) for each in found):
+        print_listing(("caller", "source", "may call"), [(row.name, row.source, row.access) for row in found])
+    if any(caller.source.startswith(OTHER_CLIENT) for caller in found):
         echo(OTHER_CLIENT_NOTE, err=True)
 
 
 def callers(service: Service, resources: Sequence[Resource]) -> list[Caller]:
-    """Return those who may call a method of a service, given the resources of its namespace."""
+    """Return every identity that may call at least one of a service's gRPC methods.
+
+    `resources` are the resources of the service's namespace.
+    """
     rules = rules_of(service)
     identities = {principal: (name, source) for name, source, principal in _identities(service, resources)}
     identities[OPERATOR] = "operator", "its certificate"
@@ -73,7 +80,7 @@ def callers(service: Service, resources: Sequence[Resource]) -> list[Caller]:
 
 
 def summary(kind: str, methods: Sequence[str]) -> str:
-    """Describe methods by the roles that they complete, and name the rest."""
+    """Summarize a list of methods as the roles that it fully covers, followed by the remaining methods."""
     if list(methods) == client_methods(kind):
         return "every method"
     allowed = set(methods).union(*(PARTS.get(method, ()) for method in methods))
@@ -85,13 +92,20 @@ def summary(kind: str, methods: Sequence[str]) -> str:
 
 
 def _is_client(principal: str, service: Service) -> bool:
-    """Return whether a principal names one client. A service refuses it unless some service lists it."""
+    """Return whether a principal names a single client certificate in the service's namespace.
+
+    A glob does not count. Such a client is refused unless it is listed in the `spec.clients` of some service.
+    """
     client = principal.partition(".")[0]
     return set(client).isdisjoint("*?[") and principal == client_principal(client, service.metadata.namespace)
 
 
 def _identities(service: Service, resources: Sequence[Resource]) -> Iterator[tuple[str, str, str]]:
-    """Yield the name, source and principal of each certificate that the operator has issued, except to users."""
+    """Yield (name, source, principal) for the certificates that the operator has issued in the namespace.
+
+    `source` describes why the certificate exists, such as `spec.clients`, and `principal` is the name in the
+    certificate. The certificates of users, and of clients that the service refuses, are left out.
+    """
     namespace, own = service.metadata.namespace, client_names(service)
     sources = {client: f"spec.clients, in {target}" for client, target in service.spec.exported_clients.items()}
     sources[KUBECTL] = "the plugin"
@@ -99,14 +113,14 @@ def _identities(service: Service, resources: Sequence[Resource]) -> Iterator[tup
     for client in own:
         if client not in refused:
             yield client, sources.get(client, "spec.clients"), client_principal(client, namespace)
-    for each in resources:
-        for client in each.spec.get("clients", ()):
+    for resource in resources:
+        for client in resource.spec.get("clients", ()):
             if client not in own and client not in refused:
-                yield client, OTHER_CLIENT + each.title, client_principal(client, namespace)
-        if _has_client_certificate(each):
-            yield each.title, "its client certificate", resource_principal(each.kind, each.name, namespace)
-        if each.kind in SERVICES:
-            yield each.title, "its server certificate", server_principal(each.kind, each.name, namespace)
+                yield client, OTHER_CLIENT + resource.title, client_principal(client, namespace)
+        if _has_client_certificate(resource):
+            yield resource.title, "its client certificate", resource_principal(resource.kind, resource.name, namespace)
+        if resource.kind in SERVICES:
+            yield resource.title, "its server certificate", server_principal(resource.kind, resource.name, namespace)
 
 
 def _has_client_certificate(resource: Resource) -> bool:
@@ -119,16 +133,20 @@ def _users(service: Service, resources: Sequence[Resource]) -> Iterator[Caller]:
     if not isinstance(service, Store):
         return
     namespace, name = service.metadata.namespace, service.metadata.name
-    for each in resources:
-        store = each.spec.get("storeRef", {})
-        if each.kind == "StoreUser" and (store.get("namespace", namespace), store.get("name")) == (namespace, name):
-            yield Caller(each.title, "its certificate or password", "", "what its permissions allow")
+    for resource in resources:
+        store = resource.spec.get("storeRef", {})
+        if resource.kind == "StoreUser" and (store.get("namespace", namespace), store.get("name")) == (namespace, name):
+            yield Caller(resource.title, "its certificate or password", "", "what its permissions allow")
     for grant in service.spec.grants:
         yield Caller(f"StoreUsers of {grant.namespace}", "spec.grants", "", "what their permissions allow")
 
 
 def _needs_without_rules(service: Service) -> dict[str, str]:
-    """Return what the operator and the service's own pods may always call, by principal."""
+    """Describe the calls to a service that are allowed without any access rule.
+
+    The operator and the service's own pods make such calls. The result maps the name in each caller's certificate to a
+    description of its calls.
+    """
     needs = {OPERATOR: "configuration and status"}
     if service.kind == "Router" or (isinstance(service, Store) and service.spec.mirrors):
         pods = server_principal(service.kind, service.metadata.name, service.metadata.namespace)

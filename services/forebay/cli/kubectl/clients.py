@@ -48,15 +48,18 @@ def show_clients(kubectl: Kubectl, reference: str, output: Output) -> None:
         return
     columns = ("namespace", "copy") if copies else ()
     rows = []
-    for each in found:
-        copy = copies.get(each.name, dict.fromkeys(columns, ""))
-        principal = " ".join(each.principals) or "not issued yet"
-        rows.append((each.name, each.secret, principal, expiry(each), *copy.values()))
+    for entry in found:
+        copy = copies.get(entry.name, dict.fromkeys(columns, ""))
+        principal = " ".join(entry.principals) or "not issued yet"
+        rows.append((entry.name, entry.secret, principal, expiry(entry), *copy.values()))
     print_table("", ("client", "secret", "principal", "expires", *columns), rows)
 
 
 def clients(names: Mapping[str, str], secrets: Mapping[str, Object]) -> list[Client]:
-    """Return the clients, given their Secret names and the existing Secrets. Raises `KubectlError`."""
+    """Return a `Client` for each client name, with its certificate details if its Secret exists.
+
+    `names` maps each client name to the name of its Secret. Raises `KubectlError`.
+    """
     return [
         issued(client, secrets[secret]) if secret in secrets else Client(client, secret)
         for client, secret in names.items()

@@ -18,7 +18,10 @@ PLURALS = {name: kind.qualified_plural for name, kind in RESOURCE_KINDS.items()}
 SERVICES: dict[str, type[Service]] = {model.__name__: model for model in get_args(Service)}
 """Models of the kinds that run services."""
 ALL_KINDS = sorted(SERVICES, key=lambda kind: kind != "Outfeed")
-"""Outfeeds come first, because a bare name has always meant one."""
+"""The kinds of service that are searched by default when the user gives a name without a kind.
+
+The first kind takes precedence over the others. That is Outfeed, because such a name has always meant an Outfeed.
+"""
 S = TypeVar("S", bound=Service)
 
 
@@ -41,16 +44,16 @@ class Inventory:
 
     def of(self, kind: str) -> list[Resource]:
         """Return the resources of one kind."""
-        return [each for each in self.resources if each.kind == kind]
+        return [resource for resource in self.resources if resource.kind == kind]
 
 
 def inventory(kubectl: Kubectl) -> Inventory:
     """List all resources and pods. Raises `KubectlError`."""
-    with_owners = "--show-managed-fields"  # They tell a stated default from one that the API server has filled in.
+    with_owners = "--show-managed-fields"  # Managed fields show whether a user or the API server set a default.
     try:
         bodies = kubectl.items(",".join(PLURALS.values()), with_owners)
     except ForbiddenError:
-        # The role `view` omits them.
+        # The role `view` may not list Forwarders.
         visible = (plural for kind, plural in PLURALS.items() if kind != "Forwarder")
         bodies = kubectl.items(",".join(visible), with_owners)
         echo("Warning: Forwarders are not shown, because you may not list them", err=True)
@@ -60,17 +63,18 @@ def inventory(kubectl: Kubectl) -> Inventory:
 
 
 def resolve_service(kubectl: Kubectl, text: str, kinds: Sequence[str] = ()) -> Service:
-    """Return the service that `KIND/NAME` names, which must be of one of `kinds` if any are given.
+    """Return the service that a command-line argument `KIND/NAME` or `NAME` refers to.
 
-    A bare name means a service of the first of these kinds, by default an Outfeed, or else the only one of that name.
-    Raises `KubectlError`, or `InputError` if it does not exist.
+    If `kinds` is given, the service must be of one of them. A bare name means a service of the first of these kinds, by
+    default an Outfeed, or else the only service with that name. Raises `KubectlError`, or `InputError` if it does not
+    exist.
     """
     word, _, name = text.rpartition("/")
     if not word:
         return _find_by_name(kubectl, name, kinds or ALL_KINDS)
     kind = parse_kind(word)
     if kinds and kind not in kinds:
-        forms = " or ".join(f"{each.lower()}/NAME" for each in kinds)
+        forms = " or ".join(f"{allowed.lower()}/NAME" for allowed in kinds)
         raise InputError(f"{text}: this command does not apply to the kind {kind}", f"Specify {forms}.")
     if kind not in SERVICES:
         raise InputError(f"{text}: {kind} is not a service kind", f"Use one of {', '.join(SERVICES)}, e.g. store/main.")
@@ -85,27 +89,27 @@ def _find_by_name(kubectl: Kubectl, name: str, kinds: Sequence[str]) -> Service:
             found += map(Resource, kubectl.items(PLURALS[kind]))
         except ForbiddenError as error:
             refusals.append(error)
-        if kind == kinds[0] and any(each.name == name for each in found):
+        if kind == kinds[0] and any(resource.name == name for resource in found):
             break
-    named = [each for each in found if each.name == name]
+    named = [resource for resource in found if resource.name == name]
     if len(named) > 1:
-        forms = " or ".join(each.title.lower() for each in named)
+        forms = " or ".join(resource.title.lower() for resource in named)
         raise InputError(f"several services are named {name}", f"Specify {forms}.")
     if named:
         return as_model(SERVICES[named[0].kind], named[0])
     if refusals:
         raise refusals[0]
-    raise ServiceNotFoundError(kinds, name, [each.name for each in found])
+    raise ServiceNotFoundError(kinds, name, [resource.name for resource in found])
 
 
 def get_service(kubectl: Kubectl, model: type[S], name: str) -> S:
     """Return a service by kind and name. Raises `KubectlError`, or `InputError` if it does not exist."""
     kind = model.__name__
     found = [Resource(body) for body in kubectl.items(PLURALS[kind])]
-    for each in found:
-        if each.name == name:
-            return as_model(model, each)
-    raise ServiceNotFoundError([kind], name, [each.name for each in found])
+    for resource in found:
+        if resource.name == name:
+            return as_model(model, resource)
+    raise ServiceNotFoundError([kind], name, [resource.name for resource in found])
 
 
 def as_model(model: type[S], found: Resource) -> S:

@@ -26,7 +26,10 @@ NEXT_STEP = "Next step:"
 
 
 class ClusterSource:
-    """The resources of a namespace. Each service is called through a port-forward, with a client's certificate."""
+    """Gives the web console access to the resources and services of one Kubernetes namespace.
+
+    Each service is called through a port-forward, with a client's certificate.
+    """
 
     interval = 5.0
 
@@ -41,11 +44,14 @@ class ClusterSource:
             found = await asyncio.to_thread(inventory, self._kubectl)
         except CliError as error:
             raise ConsoleError(error.message, error.remedy) from error
-        return [each for root in trees(found) for branch in root.walk() for each in _resources(branch)]
+        return [item for root in trees(found) for branch in root.walk() for item in _resources(branch)]
 
     @asynccontextmanager
     async def connect(self, service: Ref) -> AsyncIterator[Endpoint]:
-        """Fetch the certificate and forward a port, for the block."""
+        """Yield the endpoint at which the console can call a service.
+
+        A port-forward and the client's certificate files exist for the duration of the block.
+        """
         name, _, ordinal = service.name.partition(SEPARATOR)
         pod = f"{name}-{service.kind.lower()}-{ordinal}" if ordinal else ""
         try:
@@ -65,7 +71,11 @@ class ClusterSource:
 
 
 def _resources(branch: Branch) -> Iterator[Resource]:
-    """Yield a resource, and one more for each further replica, since each has its own state."""
+    """Convert a Kubernetes resource and its pods to entries for the web console.
+
+    The first entry is the resource itself. A service with several replicas gets one more entry for each further
+    replica, because each replica has its own state.
+    """
     found = branch.resource
     ref = Ref(found.kind, found.namespace, found.name)
     problems = [
@@ -73,9 +83,18 @@ def _resources(branch: Branch) -> Iterator[Resource]:
         for pod in branch.pods
         if pod.ready.status != TRUE
     ]
-    for each in distinct_conditions(branch):
-        health = Health.FAILED if (each.type, each.status) == ("Ready", FALSE) else Health.WARNING
-        problems.append(Problem(ref, health, each.reason, each.message, NEXT_STEP, resource_step(found, each)))
+    for found_condition in distinct_conditions(branch):
+        health = Health.FAILED if (found_condition.type, found_condition.status) == ("Ready", FALSE) else Health.WARNING
+        problems.append(
+            Problem(
+                ref,
+                health,
+                found_condition.reason,
+                found_condition.message,
+                NEXT_STEP,
+                resource_step(found, found_condition),
+            )
+        )
     pods = [Pod(pod.name, pod.phase, pod.ready.status == TRUE, pod.restarts) for pod in branch.pods]
     yield Resource(ref, found.spec, found.status, problems, pods)
     for ordinal in range(1, found.spec.get("replicas", 1)):

@@ -1,7 +1,7 @@
 """Changes one field of a resource in a way that a GitOps tool does not revert.
 
-Flux removes the fields of every manager whose name begins with `kubectl`. It leaves those of other managers, as Argo CD
-does, unless the manifest states them too.
+The edit uses its own Kubernetes field manager, because Flux removes the fields of every manager whose name begins with
+`kubectl`. Flux and Argo CD both keep the fields of other managers, unless the manifest in Git also sets them.
 """
 
 import json
@@ -19,14 +19,17 @@ DISOWN_ATTEMPTS = 3
 
 
 class Field(NamedTuple):
-    """A field, and the name of its manager. Each field has a manager of its own."""
+    """A field of a Forebay resource that the kubectl plugin edits.
+
+    Each such field has a Kubernetes field manager name of its own.
+    """
 
     path: tuple[str, ...]
     manager: str
 
     @property
     def owned_path(self) -> list[str]:
-        """The path as the managed fields spell it."""
+        """The field's path as Kubernetes writes it in `metadata.managedFields`, with `f:` before each name."""
         return [f"f:{name}" for name in self.path]
 
     def value_in(self, resource: Resource) -> Any:
@@ -35,11 +38,14 @@ class Field(NamedTuple):
 
 
 def set_field(kubectl: Kubectl, resource: Resource, field: Field, value: str | bool) -> None:
-    """Set a field of a resource that was read with its managed fields. Raises `CliError`."""
+    """Set one field of a Kubernetes resource, using the field manager of `field`.
+
+    `resource` must have been read with its `metadata.managedFields`. Raises `CliError`.
+    """
     if field.value_in(resource) != value:
         _check_unstated(resource, field)
         _patch(kubectl, resource, field, "merge", _nested(field.path, value))
-    elif (owners := _owners(resource, field)) and all(each["manager"] != field.manager for each in owners):
+    elif (owners := _owners(resource, field)) and all(entry["manager"] != field.manager for entry in owners):
         # A patch that changes no value would leave the field to its present manager alone.
         owner = {"manager": field.manager, "operation": "Update", "apiVersion": resource.body["apiVersion"]}
         owner |= {"fieldsType": "FieldsV1", "fieldsV1": _nested(field.owned_path, {})}
@@ -47,7 +53,7 @@ def set_field(kubectl: Kubectl, resource: Resource, field: Field, value: str | b
 
 
 def clear_field(kubectl: Kubectl, resource: Resource, field: Field) -> None:
-    """Remove a field, whoever has set it. Raises `CliError`."""
+    """Remove a field from a resource, whichever field manager has set it. Raises `CliError`."""
     if not field.value_in(resource):
         return
     _check_unstated(resource, field)
@@ -56,10 +62,14 @@ def clear_field(kubectl: Kubectl, resource: Resource, field: Field) -> None:
 
 
 def _disown(kubectl: Kubectl, resource: Resource, field: Field) -> None:
-    """Give up the default that has replaced a removed field. An apply that changes it would otherwise conflict."""
+    """Remove the plugin's field manager from a resource's `metadata.managedFields`, after a field was cleared.
+
+    Otherwise that manager would own the default value that the field now has. A later server-side apply that changes
+    the value would then fail with a conflict.
+    """
     for remaining in reversed(range(DISOWN_ATTEMPTS)):
         current = Resource(kubectl.get(PLURALS[resource.kind], resource.name, "--show-managed-fields"))
-        managers = [each["manager"] for each in current.metadata.get("managedFields", ())]
+        managers = [owner["manager"] for owner in current.metadata.get("managedFields", ())]
         if field.manager not in managers:
             return
         entry = f"/metadata/managedFields/{managers.index(field.manager)}"
@@ -81,7 +91,7 @@ def _patch(kubectl: Kubectl, resource: Resource, field: Field, patch_type: str, 
 
 def _owners(resource: Resource, field: Field) -> list[Body]:
     entries = resource.metadata.get("managedFields", ())
-    return [each for each in entries if _dig(each.get("fieldsV1"), field.owned_path) is not None]
+    return [entry for entry in entries if _dig(entry.get("fieldsV1"), field.owned_path) is not None]
 
 
 def _check_unstated(resource: Resource, field: Field) -> None:
@@ -93,7 +103,7 @@ def _check_unstated(resource: Resource, field: Field) -> None:
 
 
 def _is_stated(resource: Resource, field: Field) -> bool:
-    if any(each["operation"] == "Apply" for each in _owners(resource, field)):
+    if any(owner["operation"] == "Apply" for owner in _owners(resource, field)):
         return True
     try:
         manifest = json.loads(_dig(resource.metadata, ("annotations", LAST_APPLIED)) or "{}")

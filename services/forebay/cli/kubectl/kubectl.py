@@ -22,7 +22,7 @@ class Kubectl:
     """A kubectl runner for one cluster and namespace."""
 
     namespace: str = ""
-    """Empty selects the context's namespace."""
+    """The namespace, or an empty string for that of the kubeconfig's context."""
     context: str = ""
     kubeconfig: str = ""
     all_namespaces: bool = False

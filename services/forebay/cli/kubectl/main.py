@@ -35,7 +35,10 @@ ALIASES = {
     "announcer": ("forwarders", "queue", "swarms"),
     "router": ("threads", "alarms"),
 }
-"""The commands that also work without the name of their group."""
+"""The subcommands that can also be run without their group's name, by group.
+
+For example, `kubectl forebay peers` is the same as `kubectl forebay outfeed peers`.
+"""
 BACKUPS = ServiceGroup(backup.group, ("Outfeed", "Store"), "store/main")
 
 # Otherwise gRPC's log of a replaced pod's connection would appear between table rows.

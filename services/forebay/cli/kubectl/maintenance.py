@@ -21,20 +21,24 @@ SUSPENSIONS = {
     for kind, name in (("Compaction", "suspend"), ("ScheduledBackup", "suspend"), ("RouterLink", "suspended"))
 }
 NOTICE_SECONDS = 30
-"""Time for the operator to notice a pause. One that is not running notices it before it changes anything."""
+"""Seconds to wait for the operator to confirm that it has paused the reconciliation of a resource.
+
+If the operator is down, the pause still takes effect: the operator sees it at its next start, before it changes
+anything.
+"""
 STOP_SECONDS = 600
 POLL_SECONDS = 1.0
 
 
 def pause(kubectl: Kubectl, target: str) -> None:
-    """Pause the reconciliation of a resource. Like all functions here, it raises `CliError`."""
+    """Make the operator stop reconciling the resource `target`. Raises `CliError` on failure."""
     resource = _find(kubectl, target)
     set_field(kubectl, resource, PAUSE, "true")
     echo(f"Paused {resource.title}.")
 
 
 def resume(kubectl: Kubectl, target: str) -> None:
-    """End a pause. The operator then starts a service that was stopped."""
+    """Undo `pause` or `stop` for a resource. The operator then starts a stopped service again."""
     resource = _find(kubectl, target)
     clear_field(kubectl, resource, PAUSE)
     echo(f"Resumed {resource.title}." if PAUSE.value_in(resource) else f"{resource.title} is not paused.")
@@ -43,7 +47,7 @@ def resume(kubectl: Kubectl, target: str) -> None:
 
 
 def stop(kubectl: Kubectl, target: str) -> None:
-    """Pause a service, and return when its pods have ended."""
+    """Pause a service's reconciliation, scale it to zero, and wait until its pods are gone."""
     service = _find(kubectl, target)
     if service.kind not in SERVICES:
         raise InputError(f"{target}: {service.kind} is not a service kind", f"Use one of {', '.join(SERVICES)}.")
@@ -70,7 +74,10 @@ def stop(kubectl: Kubectl, target: str) -> None:
 
 
 def _operator_reports(kubectl: Kubectl, target: str, *, is_paused: bool) -> bool:
-    """Wait until the condition Paused is present or absent, and return whether that happened in time."""
+    """Wait until the operator has added or removed a resource's `Paused` condition, as `is_paused` says.
+
+    Returns False if that takes longer than `NOTICE_SECONDS`.
+    """
     deadline = time.monotonic() + NOTICE_SECONDS
     while ("Paused" in _find(kubectl, target).conditions) != is_paused:
         if time.monotonic() > deadline:
@@ -80,17 +87,26 @@ def _operator_reports(kubectl: Kubectl, target: str, *, is_paused: bool) -> bool
 
 
 def _check_may_stop(kubectl: Kubectl, selector: str) -> None:
-    """Raise for a missing permission, which would otherwise leave the service running and paused."""
+    """Raise an error if the user may not list the service's pods or scale its StatefulSets.
+
+    Without this check, a failed `stop` would leave the service paused but running.
+    """
     kubectl.items("pods", selector)
-    for each in map(Object, kubectl.items("statefulsets.apps", selector)):
-        kubectl.run("scale", "statefulsets.apps", each.name, "--replicas=0", "--dry-run=server", REQUEST_TIMEOUT)
+    for stateful_set in map(Object, kubectl.items("statefulsets.apps", selector)):
+        kubectl.run(
+            "scale", "statefulsets.apps", stateful_set.name, "--replicas=0", "--dry-run=server", REQUEST_TIMEOUT
+        )
 
 
 def _scale_to_zero(kubectl: Kubectl, selector: str) -> bool:
-    """Return whether that was necessary. A reconciliation that began before the pause can undo it."""
-    running = [each for each in map(Object, kubectl.items("statefulsets.apps", selector)) if each.spec["replicas"]]
-    for each in running:
-        kubectl.run("scale", "statefulsets.apps", each.name, "--replicas=0", REQUEST_TIMEOUT)
+    """Scale the StatefulSets that match `selector` to zero replicas, and return whether any had replicas.
+
+    This may have to be repeated. A reconciliation that the operator began before the service was paused can scale them
+    up again.
+    """
+    running = [found for found in map(Object, kubectl.items("statefulsets.apps", selector)) if found.spec["replicas"]]
+    for found in running:
+        kubectl.run("scale", "statefulsets.apps", found.name, "--replicas=0", REQUEST_TIMEOUT)
     return bool(running)
 
 
@@ -102,7 +118,7 @@ def suspend(kubectl: Kubectl, target: str) -> None:
 
 
 def unsuspend(kubectl: Kubectl, target: str) -> None:
-    """End a suspension."""
+    """Let a suspended Compaction, ScheduledBackup or RouterLink run again."""
     resource = _find(kubectl, target)
     clear_field(kubectl, resource, _suspension_of(resource))
     echo(f"{resource.title} is not suspended any more.")
@@ -126,15 +142,15 @@ def request_backup(kubectl: Kubectl, name: str) -> None:
 
 
 def request_purge(kubectl: Kubectl, uid: str) -> None:
-    """Ask the Spills that have keys of a deleted service to purge them now."""
-    users = [each for each in list_users(kubectl) if each.uid == uid]
+    """Request that a deleted service's Redis data is deleted now, from every Spill that still has some."""
+    users = [user for user in list_users(kubectl) if user.uid == uid]
     if not users:
         raise InputError(f"no Spill has keys of the UID {uid}", "`kubectl forebay purges` lists the UIDs.")
     if users[0].state == IN_USE:
         raise InputError(f"{uid} is {users[0].kind}/{users[0].name}, which exists", "Delete that service first.")
     for user in users:
         spill = _find(kubectl, f"spill/{user.spill}")
-        listed = {each["uid"] for each in spill.status.get("services") or ()}
+        listed = {entry["uid"] for entry in spill.status.get("services") or ()}
         requested = {uid, *(PURGE.value_in(spill) or "").replace(",", " ").split()}
         set_field(kubectl, spill, PURGE, ",".join(sorted(requested & listed)))
         echo(f"Requested the purge of {user.kind}/{user.name} from {spill.title}.")
@@ -145,7 +161,7 @@ def _find(kubectl: Kubectl, target: str) -> Resource:
     if not word:
         raise InputError(f"{target} has no kind", "Specify KIND/NAME, e.g. store/main.")
     kind = parse_kind(word)
-    found = {each.name: each for each in map(Resource, kubectl.items(PLURALS[kind], "--show-managed-fields"))}
+    found = {item.name: item for item in map(Resource, kubectl.items(PLURALS[kind], "--show-managed-fields"))}
     if name not in found:
         raise not_found(kind, name, list(found))
     return found[name]

@@ -12,7 +12,10 @@ ResourceArgument = Annotated[str, typer.Argument(metavar="KIND/NAME", help="The 
 
 @cluster_options
 def pause(resource: ResourceArgument, *, kubectl: Kubectl) -> None:
-    """Make the operator leave a resource and its objects as they are, until `resume`. Its pods keep running."""
+    """Make the operator leave a resource and its Kubernetes objects unchanged, until you run `resume`.
+
+    The resource's pods keep running.
+    """
     from forebay.cli.kubectl import maintenance
 
     maintenance.pause(kubectl, resource)
@@ -66,7 +69,7 @@ def purge_now(
     *,
     kubectl: Kubectl,
 ) -> None:
-    """Delete the keys that a deleted service has left on a Spill, without waiting for their retention to end."""
+    """Delete the Redis keys that a deleted service has left on a Spill, before their retention period ends."""
     from forebay.cli.kubectl import maintenance
 
     maintenance.request_purge(kubectl, uid)

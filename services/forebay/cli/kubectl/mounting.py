@@ -1,4 +1,8 @@
-"""Turns the client commands of `forebay` into commands of the plugin, which take a service's name for its address."""
+"""Adds the `forebay` commands that call a service to the `kubectl forebay` plugin.
+
+In the plugin, such a command takes the name of a service in the cluster instead of an address, and reaches it through a
+port-forward.
+"""
 
 import re
 from collections.abc import Callable
@@ -19,7 +23,11 @@ ADDRESS_PARAMETERS = {"address", "addresses"}
 
 
 def mount_group(parent: typer.Typer, path: str, source: typer.Typer, group: ServiceGroup) -> typer.Typer:
-    """Add the client commands of `source` and its subgroups, and return the new group. `path` is its command line."""
+    """Add a group of `forebay` commands to the kubectl plugin, below `parent`, and return the new group.
+
+    The commands of `source` and of its subgroups are added if they call a service. `path` is the words that select the
+    new group on the command line, such as `conduit subscriptions`.
+    """
     summary = (source.info.help or "").partition("\n\n")[0]
     mounted = typer.Typer(no_args_is_help=True, help=summary, cls=source.info.cls)
     parent.add_typer(mounted, name=path.split()[-1])
@@ -34,16 +42,20 @@ def mount_group(parent: typer.Typer, path: str, source: typer.Typer, group: Serv
 def client_commands(source: typer.Typer) -> dict[str, CommandInfo]:
     """Return the commands that call a service, by name."""
     return {
-        _name(each): each
-        for each in source.registered_commands
-        if each.callback and ADDRESS_PARAMETERS & signature(each.callback).parameters.keys()
+        _name(command): command
+        for command in source.registered_commands
+        if command.callback and ADDRESS_PARAMETERS & signature(command.callback).parameters.keys()
     }
 
 
 def mount_command(
     parent: typer.Typer, path: str, command: CommandInfo, group: ServiceGroup, panel: str | None = None
 ) -> None:
-    """Add one client command. `path` is its new command line, and `panel` its heading in the help."""
+    """Register a `forebay` client command in the kubectl plugin, as a subcommand of `parent`.
+
+    `path` is the words that follow `kubectl forebay` to run the command. `panel` is the heading under which the help
+    lists it.
+    """
     assert command.callback is not None  # noqa: S101 - see client_commands
     original = re.search(rf" {_name(command)}( [^`]*)?`", command.epilog or "")
     arguments = re.sub(r" --(address|tls) \S+", "", original[1] or "") if original else ""
@@ -81,7 +93,7 @@ def _through_tunnel(command: Command, group: ServiceGroup, path: str) -> Command
         run,
         [
             Parameter("service_name", keyword, annotation=_service_argument(group.kinds)),
-            *(each.replace(kind=keyword) for name, each in parameters.items() if name not in omitted),
+            *(param.replace(kind=keyword) for name, param in parameters.items() if name not in omitted),
             Parameter("service_pod", keyword, annotation=PodOption, default=""),
             Parameter("service_client", keyword, annotation=ClientOption, default="kubectl"),
             Parameter("kubectl", keyword),
@@ -91,7 +103,10 @@ def _through_tunnel(command: Command, group: ServiceGroup, path: str) -> Command
 
 
 def _uses_subscriptions(path: str, arguments: dict[str, Any]) -> bool:
-    """Return whether a command concerns durable subscriptions, which any pod of a ConduitNode can have."""
+    """Return whether a command works on durable subscriptions, and so must reach all pods of a ConduitNode.
+
+    A durable subscription can be stored on any of those pods.
+    """
     return path.startswith("conduit subscriptions ") or (path == "conduit sub" and bool(arguments["durable"]))
 
 

@@ -1,4 +1,7 @@
-"""Finds what explains a status: a rollout, an operator that does not run, or a volume that a rename left behind."""
+"""Finds the informational messages that `kubectl forebay status` prints to explain the state of resources.
+
+Examples are a rollout in progress, an operator that is not running, and a volume that is unused since a rename.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -14,15 +17,22 @@ from forebay.cli.kubectl.tree import Branch
 from forebay.util.spill_usage import FILLING_REASON
 
 ROLLOUT_REASONS = frozenset({"MirrorsMissing", "NotFollowing", "PodMissing", "ServiceUnreachable", "Starting"})
-"""What a service reports while one of its pods restarts."""
+"""Condition reasons that a service reports while one of its pods restarts."""
 RESTART_PHASES = frozenset({"ContainerCreating", "Pending", "PodInitializing", "Running", "Terminating"})
 ROLLOUT_PATIENCE = timedelta(minutes=10)
-"""After this time, a rollout may be stuck, and its errors say why. A Deployment has the same deadline."""
+"""Time for which `kubectl forebay status` hides the errors that are expected during a rollout.
+
+A longer rollout may be stuck, and its errors then help to explain why. A Kubernetes Deployment has the same progress
+deadline.
+"""
 OUTDATED = "the resources that it manages keep running, but their status is outdated and changes wait"
 
 
 class Notice(NamedTuple):
-    """Something that the user should know, although no resource is at fault."""
+    """An informational message in `kubectl forebay status`, such as a running rollout, with a next step.
+
+    Unlike a problem, it does not mean that a resource is unhealthy.
+    """
 
     title: str
     namespace: str
@@ -37,7 +47,7 @@ def operator_notices(kubectl: Kubectl) -> list[Notice]:
             found = [Object(body) for body in scope.items("deployments.apps", f"--selector={OPERATOR}")]
             if scope.all_namespaces and not found:
                 return [Notice("Operator", "", f"not found in the cluster; {OUTDATED}", "helm list --all-namespaces")]
-            return [_down(each) for each in found if not each.status.get("readyReplicas")]
+            return [_down(operator) for operator in found if not operator.status.get("readyReplicas")]
     return []
 
 
@@ -47,7 +57,11 @@ def _down(operator: Object) -> Notice:
 
 
 def service_notices(branches: Iterable[Branch]) -> Iterator[Notice]:
-    """Yield a notice for each service with a rollout or an unused volume, and each Spill that is filling."""
+    """Yield informational status messages about the given resources.
+
+    There is one for each rollout in progress, each service with an unused volume, and each Spill whose Redis is filling
+    up.
+    """
     for branch in branches:
         resource = branch.resource
         namespace = resource.namespace
@@ -61,10 +75,13 @@ def service_notices(branches: Iterable[Branch]) -> Iterator[Notice]:
 
 
 def unexplained_problems(branches: Sequence[Branch], now: datetime) -> Iterator[Problem]:
-    """Yield the problems, less the expected effects of rollouts. A rollout whose pod cannot run is Blocked instead."""
+    """Yield the problems of the resources and pods, except the expected effects of a rolling update.
+
+    A rolling update whose pod cannot run is not hidden. It is reported as Blocked.
+    """
     rolling = [branch for branch in branches if _is_rolling(branch) and _progress_time(branch, now) < ROLLOUT_PATIENCE]
-    services = {(each.resource.namespace, each.resource.title) for each in rolling}
-    pods = (pod for each in rolling for pod in each.pods)
+    services = {(branch.resource.namespace, branch.resource.title) for branch in rolling}
+    pods = (pod for branch in rolling for pod in branch.pods)
     restarting = {(pod.namespace, pod.title) for pod in pods if pod.phase in RESTART_PHASES and not pod.obstacle}
     for problem in problems(branches):
         if (problem.namespace, problem.title) in services:
@@ -87,7 +104,7 @@ def _reason(part: str) -> str:
 
 
 def _progress_time(branch: Branch, now: datetime) -> timedelta:
-    progressing = next(each for each in branch.resource.status["conditions"] if each["type"] == "Progressing")
+    progressing = next(entry for entry in branch.resource.status["conditions"] if entry["type"] == "Progressing")
     return now - parse_time(progressing["lastTransitionTime"])
 
 

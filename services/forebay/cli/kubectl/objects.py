@@ -23,7 +23,7 @@ RUN_STATS = {
     "messages": "messages",
     "rows": "rows",
 }
-"""The displayed statistics of a Compaction run, with their labels."""
+"""Maps the statistics of a Compaction run to the labels that `kubectl forebay status` shows for them."""
 SUMMARY_FIELDS = (
     "peers",
     "connections",
@@ -55,7 +55,7 @@ SUMMARY_FIELDS = (
     "version",
     "revision",
 )
-"""The status fields that are displayed."""
+"""The fields of a resource's `status` that `kubectl forebay status` shows in its summary."""
 
 
 @dataclass(frozen=True)
@@ -77,58 +77,58 @@ class Object:
 
     @property
     def kind(self) -> str:
-        """Its kind."""
+        """The object's kind."""
         return str(self.body["kind"])
 
     @property
     def name(self) -> str:
-        """Its name."""
+        """The object's name."""
         return str(self.metadata["name"])
 
     @property
     def namespace(self) -> str:
-        """Its namespace."""
+        """The object's namespace."""
         return str(self.metadata["namespace"])
 
     @property
     def uid(self) -> str:
-        """Its UID."""
+        """The object's UID."""
         return str(self.metadata.get("uid", ""))
 
     @property
     def title(self) -> str:
-        """`Kind/name`."""
+        """The object's kind and name, as `Kind/name`."""
         return f"{self.kind}/{self.name}"
 
     @property
     def metadata(self) -> Mapping[str, Any]:
-        """Its metadata."""
+        """The object's metadata."""
         found: Mapping[str, Any] = self.body["metadata"]
         return found
 
     @property
     def labels(self) -> Mapping[str, str]:
-        """Its labels."""
+        """The object's labels."""
         return self.metadata.get("labels") or {}
 
     @property
     def spec(self) -> Mapping[str, Any]:
-        """Its spec."""
+        """The object's spec."""
         return self.body.get("spec") or {}
 
     @property
     def status(self) -> Mapping[str, Any]:
-        """Its status; empty until a controller writes one."""
+        """The object's status, which is empty until a controller writes one."""
         return self.body.get("status") or {}
 
     @cached_property
     def conditions(self) -> Mapping[str, Condition]:
-        """Its conditions by type."""
+        """The object's conditions by type."""
         return {condition.type: condition for condition in self._conditions()}
 
     def _conditions(self) -> Iterator[Condition]:
-        for each in self.status.get("conditions") or ():
-            yield Condition(each["type"], each["status"], each.get("reason", ""), each.get("message", ""))
+        for entry in self.status.get("conditions") or ():
+            yield Condition(entry["type"], entry["status"], entry.get("reason", ""), entry.get("message", ""))
 
     def age(self, now: datetime) -> timedelta:
         """Return the time since its creation."""
@@ -140,7 +140,10 @@ class Resource(Object):
 
     @property
     def ready(self) -> Condition:
-        """Its Ready condition; Unknown if the operator has not reconciled the latest generation."""
+        """The resource's Ready condition.
+
+        It is Unknown if the operator has not reconciled the latest generation, unless the resource is paused.
+        """
         found = self.conditions.get("Ready")
         if found is None:
             remedy = "a new or recreated namespace needs `helm upgrade`, with its name in the chart value namespaces"
@@ -154,28 +157,31 @@ class Resource(Object):
 
     @property
     def generation(self) -> int:
-        """Its `metadata.generation`."""
+        """The resource's `metadata.generation`."""
         return int(self.metadata.get("generation", 0))
 
     @property
     def observed(self) -> int:
-        """The generation that its conditions describe."""
+        """The generation that the resource's conditions describe (`status.observedGeneration`)."""
         return int(self.status.get("observedGeneration", 0))
 
     @property
     def parent(self) -> tuple[str, str]:
-        """The kind and name of its parent service or target; empty strings if it has none."""
+        """The kind and name of the resource's parent service or target, or empty strings if it has none."""
         return self.parent_key[1:]
 
     @property
     def parent_key(self) -> tuple[str, str, str]:
-        """The namespace, kind and name of its parent."""
+        """The namespace, kind and name of the resource's parent."""
         parent = RESOURCE_KINDS[self.kind].parent_of(self.spec)
         return parent.namespace or self.namespace, parent.kind, parent.name
 
     @property
     def figures(self) -> dict[str, Any]:
-        """The summary fields that are present in its status, by name."""
+        """Return the status values that `kubectl forebay status` shows for this resource, by name.
+
+        Values that are not set are omitted.
+        """
         status = self.status
         found = {name: status.get(name) for name in SUMMARY_FIELDS}
         if self.kind == "Spill":
@@ -204,12 +210,12 @@ class Pod(Object):
 
     @property
     def owner(self) -> tuple[str, str]:
-        """Kind and name of the resource that it runs."""
+        """The kind and name of the resource that the pod belongs to."""
         return SERVER_OWNERS.get(self.labels.get(NAME, ""), ""), self.labels.get(INSTANCE, "")
 
     @property
     def phase(self) -> str:
-        """Its phase, or the reason why a container is waiting."""
+        """The pod's phase, or the reason why one of its containers is waiting."""
         if self.metadata.get("deletionTimestamp"):
             return "Terminating"
         waiting = [state["waiting"].get("reason", "") for state in self._states() if "waiting" in state]
@@ -217,12 +223,12 @@ class Pod(Object):
 
     @property
     def running(self) -> bool:
-        """Whether it is running, and so can be called even if it is not ready."""
+        """Whether the pod is running. A running pod can be called even if it is not ready."""
         return self.phase == "Running"
 
     @property
     def ready(self) -> Condition:
-        """Its Ready condition."""
+        """The pod's Ready condition."""
         found = self.conditions.get("Ready") or Condition("Ready", FALSE)
         if found.status == TRUE:
             return Condition("Ready", TRUE, self.phase)
@@ -231,7 +237,7 @@ class Pod(Object):
 
     @property
     def obstacle(self) -> str:
-        """Why it cannot be scheduled or started, if its status says so."""
+        """Why the pod cannot be scheduled or started, or an empty string if its status gives no reason."""
         scheduled = self.conditions.get("PodScheduled")
         if scheduled and scheduled.status != TRUE:
             return scheduled.message
@@ -240,11 +246,11 @@ class Pod(Object):
 
     @property
     def restarts(self) -> int:
-        """The total restart count of its containers."""
-        return sum(int(each.get("restartCount", 0)) for each in self._containers())
+        """The total restart count of the pod's containers."""
+        return sum(int(status.get("restartCount", 0)) for status in self._containers())
 
     def _states(self) -> list[Mapping[str, Any]]:
-        return [each.get("state") or {} for each in self._containers()]
+        return [status.get("state") or {} for status in self._containers()]
 
     def _containers(self) -> list[Mapping[str, Any]]:
         return [*(self.status.get("containerStatuses") or ()), *(self.status.get("initContainerStatuses") or ())]

@@ -40,13 +40,13 @@ def cluster_options(command: Callable[..., None]) -> Callable[..., None]:
         command(kubectl=Kubectl(namespace, context, kubeconfig), **arguments)
 
     parameters = []
-    for each in signature(command).parameters.values():
-        if each.name == "kubectl":
+    for param in signature(command).parameters.values():
+        if param.name == "kubectl":
             parameters += [
-                each.replace(name=name, annotation=option, default="") for name, option in _CLUSTER_OPTIONS.items()
+                param.replace(name=name, annotation=option, default="") for name, option in _CLUSTER_OPTIONS.items()
             ]
         else:
-            parameters.append(each)
+            parameters.append(param)
     set_parameters(run, parameters)
     return run
 
@@ -54,4 +54,4 @@ def cluster_options(command: Callable[..., None]) -> Callable[..., None]:
 def set_parameters(command: Callable[..., None], parameters: list[Parameter]) -> None:
     """Declare the parameters from which Typer builds a command's arguments and options."""
     vars(command)["__signature__"] = Signature(parameters)
-    command.__annotations__ = {each.name: each.annotation for each in parameters}
+    command.__annotations__ = {param.name: param.annotation for param in parameters}

@@ -29,7 +29,7 @@ BACKOFF = BackoffSettings(0.5, 5.0)
 ANY_PORT = 0
 
 Command = Callable[[int], Sequence[str]]
-"""Returns the port-forward command for a local port; 0 selects a free one."""
+"""A function that builds the `kubectl port-forward` command line for a local port. Port 0 selects a free port."""
 
 
 class PortForward:
@@ -109,7 +109,10 @@ class PortForward:
 
 @asynccontextmanager
 async def tunnel(command: Command) -> AsyncIterator[int]:
-    """Yield a local port that stays forwarded to a pod. Raises `KubectlError` if the first attempt fails."""
+    """Forward a local port to a pod, and yield the port number.
+
+    The port-forward is restarted if it ends. Raises `KubectlError` if the first attempt fails.
+    """
     forward = await PortForward.start(command(ANY_PORT))
     port = forward.port
     reopener = asyncio.create_task(_keep_open(forward, command(port)))

@@ -1,4 +1,7 @@
-"""Finds the primaries of Stores with mirrors. The pods write their Lease themselves, so this needs no operator."""
+"""Finds out which pod is the primary of each replicated Store, by reading the Store's Kubernetes Lease.
+
+The Store's pods update the Lease themselves, so this also works while the operator is down.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -10,17 +13,24 @@ from forebay.cli.kubectl.objects import TRUE, Object, Resource
 
 
 def lease_holders(kubectl: Kubectl, names: Sequence[str] = ()) -> dict[tuple[str, str], str]:
-    """Return the holders of all Leases or the named ones, by namespace and name. The role `view` sees none."""
+    """Return the holder of each Kubernetes Lease, keyed by the Lease's namespace and name.
+
+    Only the Leases in `names` are read, or all Leases if it is empty. The result is empty if the user may not read
+    Leases, which the `view` role does not allow.
+    """
     try:
         leases = [Object(body) for body in kubectl.items("leases.coordination.k8s.io", *names)]
     except KubectlError:
         return {}
-    return {(each.namespace, each.name): each.spec.get("holderIdentity") or "" for each in leases}
+    return {(lease.namespace, lease.name): lease.spec.get("holderIdentity") or "" for lease in leases}
 
 
 def with_current_primaries(kubectl: Kubectl, found: Inventory) -> Inventory:
-    """Return the inventory with each Store's `status.primary` taken from its Lease, if the user may read that."""
-    if not any(each.spec.get("mirrors") for each in found.of("Store")):
+    """Return a copy of the cluster's resource listing with an up-to-date `status.primary` for each Store.
+
+    The primary pod is taken from the Store's Kubernetes Lease, if the user may read it.
+    """
+    if not any(store.spec.get("mirrors") for store in found.of("Store")):
         return found
     holders = lease_holders(kubectl)
     ready = {(pod.namespace, pod.name) for pod in found.pods if pod.ready.status == TRUE}
@@ -33,4 +43,4 @@ def with_current_primaries(kubectl: Kubectl, found: Inventory) -> Inventory:
         primary = holder if (store.namespace, holder) in ready else None
         return Resource(store.body | {"status": {**store.status, "primary": primary}})
 
-    return replace(found, resources=[current(each) if each.kind == "Store" else each for each in found.resources])
+    return replace(found, resources=[current(item) if item.kind == "Store" else item for item in found.resources])

@@ -17,9 +17,15 @@ UNHEALTHY = {
     "Degraded": TRUE,
     "Paused": TRUE,
 }
-"""The status that makes each condition a problem. Unknown is left to the service's Ready condition."""
+"""For each condition type, the status (`True` or `False`) that is reported as a problem.
+
+A status of `Unknown` is not reported, because the service's Ready condition covers it.
+"""
 IGNORED_REASONS = frozenset({"PeerPaused", "ServiceNotReady", "Unused"})
-"""Reasons that are intentional, or already reported on the parent service."""
+"""Condition reasons that are not reported as problems.
+
+They are either intentional, or already reported on the parent service.
+"""
 DETAILED_BY = {
     "NotReached": {("Peerfeed", "Connected")},
     "LoginRefused": {("Peerfeed", "AuthFailed")},
@@ -29,30 +35,37 @@ DETAILED_BY = {
     "QueueCrashed": {("StoreQueue", "Ready")},
     "SpillUnavailable": {("Spill", "Ready")},
 }
-"""For a reason in a service's Degraded condition, the kinds and conditions that report the same problem."""
+"""A table that keeps the same fault from being shown twice, on a service and on another resource.
+
+Each key is a reason in a service's Degraded condition. Its value lists the conditions that report the same fault, as
+pairs of resource kind and condition type.
+"""
 NEXT_REASON = re.compile(r"; (?=[A-Z][a-z]+[A-Za-z]*: )")
-"""Separates the parts of a Degraded message, each of which has the form `Reason: text`."""
+"""A regex that splits the message of a Degraded condition into its parts. Each part is `Reason: text`."""
 OPERATOR = "app.kubernetes.io/name=forebay-operator"
 
 
 class Problem(NamedTuple):
-    """One unhealthy condition."""
+    """An unhealthy status condition of a resource or pod, with a command that diagnoses or fixes it."""
 
     title: str
     """The affected object, e.g. `Peerfeed/west`."""
     namespace: str
     condition: Condition
     next_step: str
-    """A command that diagnoses or fixes it."""
+    """A command that diagnoses or fixes the problem."""
 
 
 def problems(branches: Iterable[Branch]) -> list[Problem]:
-    """Return all problems in the trees. Pods come first, since they often explain those of resources."""
+    """Return the unhealthy conditions of all resources and pods in these resource trees.
+
+    Problems of pods come first, since they often explain the problems of resources.
+    """
     every = [branch for root in branches for branch in root.walk()]
-    spills = {(each.resource.namespace, each.resource.name): each for each in every if each.resource.kind == "Spill"}
+    spills = {(item.resource.namespace, item.resource.name): item for item in every if item.resource.kind == "Spill"}
     return [
-        *(each for branch in every for each in _pod_problems(branch)),
-        *(each for branch in every for each in _resource_problems(branch, spills)),
+        *(problem for branch in every for problem in _pod_problems(branch)),
+        *(problem for branch in every for problem in _resource_problems(branch, spills)),
     ]
 
 
@@ -70,9 +83,13 @@ def _resource_problems(branch: Branch, spills: Mapping[tuple[str, str], Branch])
 
 
 def distinct_conditions(branch: Branch, spill: Branch | None = None) -> Iterator[Condition]:
-    """Yield the unhealthy conditions of a resource, less what its children, its Spill or another condition report."""
+    """Yield a resource's unhealthy status conditions, leaving out those that only repeat another problem.
+
+    A condition is left out if the same fault is reported by a child resource, by the resource's Spill (its Redis
+    server), or by another of its own conditions.
+    """
     related = [*branch.walk(), *([spill] if spill else [])]
-    shown = {(each.resource.kind, found.type) for each in related for found in _unhealthy_conditions(each.resource)}
+    shown = {(item.resource.kind, found.type) for item in related for found in _unhealthy_conditions(item.resource)}
     for condition in _unhealthy_conditions(branch.resource):
         if condition.type == "Degraded":
             yield from _without_repeats(condition, shown)
@@ -90,7 +107,11 @@ def _without_repeats(degraded: Condition, shown: Collection[tuple[str, str]]) ->
 
 
 def _is_consequence(condition: Condition, resource: Resource) -> bool:
-    """Return whether a peer's condition only follows from a refused login, a failed connection or a pause."""
+    """Return whether a Peerfeed's unhealthy condition is only a symptom of another of its conditions.
+
+    A failed connection is a symptom if a refused login has caused it. A backlog is a symptom if the peer is not
+    connected, for example because it is paused.
+    """
     login = resource.conditions.get("AuthFailed")
     if condition.type == "Connected" and login and login.status == TRUE:
         # AuthFailed stays True until a login succeeds, so the connection may be failing for another reason by now.

@@ -1,4 +1,7 @@
-"""Lists the services that have keys on Spills, and the purge state of deleted ones."""
+"""Implements `kubectl forebay purges`, which lists the services that have data in a Spill (a Redis server).
+
+For a deleted service, it also shows how far the deletion of that data has progressed.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
@@ -14,12 +17,12 @@ from forebay.cli.output import print_json, print_table
 
 PURGES = f"{MANAGED},app.kubernetes.io/name=purge"
 LISTED_KINDS = ("Spill", *(name for name, kind in RESOURCE_KINDS.items() if kind.uses_spill))
-"""Spills, and the kinds of services that use them."""
+"""The resource kinds that `kubectl forebay purges` reads: Spill, and the services that store data in one."""
 IN_USE = "in use"
 
 
 class SpillUser(NamedTuple):
-    """A service that has keys on a Spill."""
+    """A service, existing or deleted, that has data in the Redis server of a Spill."""
 
     namespace: str
     spill: str
@@ -27,32 +30,38 @@ class SpillUser(NamedTuple):
     name: str
     uid: str
     state: str
-    """`in use`, or the state of the purge."""
+    """The text `in use` if the service exists, or else how far the deletion of its Redis data has progressed."""
     next_step: str = ""
     """A command to follow up with; empty if none is needed."""
 
 
 def show_purges(kubectl: Kubectl, output: Output) -> None:
-    """Print the services of all Spills. Raises `KubectlError`."""
+    """Print each existing or deleted service that has data in a Spill's Redis, with its purge state.
+
+    Raises `KubectlError`.
+    """
     found = list_users(kubectl)
     if output is Output.JSON:
         print_json([user._asdict() for user in found])
         return
     columns = ("namespace", "spill", "service", "uid", "state", "next")
-    rows = [(each.namespace, each.spill, f"{each.kind}/{each.name}", *each[4:]) for each in found]
+    rows = [(user.namespace, user.spill, f"{user.kind}/{user.name}", *user[4:]) for user in found]
     print_table("" if rows else "No service has keys on a Spill.", columns if rows else (), rows)
 
 
 def list_users(kubectl: Kubectl) -> list[SpillUser]:
-    """Return the services of all Spills. Raises `KubectlError`."""
+    """Return the services, existing or deleted, that have data in the Redis server of any Spill.
+
+    Raises `KubectlError`.
+    """
     resources = [Resource(body) for body in kubectl.items(",".join(map(PLURALS.__getitem__, LISTED_KINDS)))]
     jobs = [Object(body) for body in kubectl.items("jobs.batch", f"--selector={PURGES}")]
     return [*users(resources, jobs)]
 
 
 def users(resources: Sequence[Resource], jobs: Sequence[Object]) -> Iterator[SpillUser]:
-    """Yield every service that has keys on a Spill."""
-    existing = {each.uid for each in resources}
+    """Yield an entry for each service, existing or deleted, that has data in a Spill's Redis."""
+    existing = {resource.uid for resource in resources}
     for spill in resources:
         for service in spill.status.get("services") or () if spill.kind == "Spill" else ():
             kind, name, uid = service["kind"], service["name"], service["uid"]
@@ -61,7 +70,10 @@ def users(resources: Sequence[Resource], jobs: Sequence[Object]) -> Iterator[Spi
 
 
 def purge_state(spill: Resource, uid: str, jobs: Sequence[Object], detached_at: str = "") -> tuple[str, str]:
-    """Return the purge state of a deleted service, and a follow-up command."""
+    """Describe how far the deletion of a deleted service's Redis data has progressed.
+
+    Returns the description, and a command that the user can run next.
+    """
     for job in jobs:
         owner = job.namespace, job.labels.get(INSTANCE)
         if owner == (spill.namespace, spill.name) and job.name.startswith(f"purge-{uid}-"):

@@ -1,6 +1,7 @@
-"""The program of a relay pod: passes connections from a port-forward on to a Store, without ending their TLS.
+"""The program of the relay pod, which forwards TCP connections from `kubectl port-forward` to a Store.
 
-Arguments: the Store's host and port, which is also the local one, and a file to create once it listens.
+It passes the bytes on without terminating TLS. Its arguments are the Store's host, the Store's port, and the path of a
+file. It listens on the same port as the Store, and creates the file once it is listening.
 """
 
 import asyncio
@@ -10,15 +11,18 @@ from contextlib import suppress
 from pathlib import Path
 
 LOOPBACK = "127.0.0.1"
-"""Only a port-forward reaches this address of a pod."""
+"""The address on which the relay pod listens.
+
+It is the loopback address, so clients can reach the relay only through a port-forward.
+"""
 IDLE_SECONDS = 300.0
-"""Time without a connection after which it exits, because the plugin may have been killed."""
+"""Seconds without a connection after which the relay exits, because the plugin may have been killed."""
 CONNECT_SECONDS = 10.0
 CHUNK_BYTES = 1 << 16
 
 
 class Relay:
-    """Connects each client to one address."""
+    """A TCP proxy that forwards each incoming connection to one fixed host and port."""
 
     def __init__(self, host: str, port: int) -> None:
         self._host = host
@@ -61,7 +65,10 @@ async def _copy(reader: StreamReader, writer: StreamWriter) -> None:
 
 
 async def serve(host: str, port: int, ready_file: Path) -> None:
-    """Relay until idle."""
+    """Relay connections from a loopback port to `host:port`, until none has been open for `IDLE_SECONDS`.
+
+    `ready_file` is created once the relay is listening.
+    """
     relay = Relay(host, port)
     async with await asyncio.start_server(relay.handle, LOOPBACK, port):
         await asyncio.to_thread(ready_file.touch)

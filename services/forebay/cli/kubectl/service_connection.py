@@ -31,7 +31,7 @@ class ServiceConnection:
     files: dict[str, bytes] = field(repr=False)
     """The client certificate's files, by name."""
     primary: str = ""
-    """The pod to call, unless it is the first."""
+    """The name of the pod to call. An empty string selects the service's pod 0."""
 
     @property
     def reference(self) -> str:
@@ -56,7 +56,13 @@ class ServiceConnection:
 def connect(
     kubectl: Kubectl, text: str, kinds: Sequence[str], client: str, pod: str, *, all_pods: bool = False
 ) -> AbstractContextManager[tuple[str, Path]]:
-    """Find a service of the namespace, or else a shared Store, and return what `forwarded` does. Raises `CliError`."""
+    """Open a port-forward to the service that the command-line argument `text` names.
+
+    The name can also refer to a shared Store in another namespace. That applies if the current namespace has no service
+    with this name, but has a StoreUser for that Store.
+
+    The returned context manager yields the address and the certificate's directory. Raises `CliError`.
+    """
     try:
         service = resolve_service(kubectl, text, kinds)
     except ServiceNotFoundError as error:
@@ -72,7 +78,10 @@ def connect(
 
 
 def prepare_connection(kubectl: Kubectl, service: Service, client: str, pod: str = "") -> ServiceConnection:
-    """Check that `pod`, or else the primary, is running, and fetch the certificate. Raises `CliError`."""
+    """Check that the pod to call is running, and return a `ServiceConnection` with the certificate of `client`.
+
+    If `pod` is empty, the pod to call is chosen by `primary_pod`. Raises `CliError`.
+    """
     pods = pod_names(service)
     if pod and pod not in pods:
         title = f"{service.kind.lower()}/{service.metadata.name}"
@@ -83,7 +92,10 @@ def prepare_connection(kubectl: Kubectl, service: Service, client: str, pod: str
 
 
 def primary_pod(kubectl: Kubectl, service: Service) -> str:
-    """Return the primary pod of a Store with mirrors, or else a mirror that runs. Empty for other services."""
+    """Return the name of the pod to call for a replicated Store: its primary, or else a running mirror.
+
+    Returns an empty string for any other service.
+    """
     if not (isinstance(service, Store) and service.spec.mirrors):
         return ""
     # The status is outdated while the operator is down.
@@ -113,7 +125,7 @@ def cli_reference(service: Service) -> str:
 
 
 def main_name(service: Service) -> str:
-    """Return the name of a service's Service and StatefulSet."""
+    """Return the name that the Kubernetes Service and the StatefulSet of a Forebay service share."""
     return f"{service.metadata.name}-{service.kind.lower()}"
 
 
@@ -125,9 +137,10 @@ def pod_names(service: Service) -> list[str]:
 
 @contextmanager
 def forwarded(connection: ServiceConnection) -> Iterator[tuple[str, Path]]:
-    """Yield a service's address and the certificate's directory. Neither outlives the block or the process.
+    """Open a port-forward to a service's pod, and yield its local address and a temporary directory.
 
-    Raises `CliError`.
+    The directory holds the client certificate. The port-forward is closed and the directory is deleted when the block
+    or the process ends. Raises `CliError`.
     """
     background = BackgroundTunnel(connection.forward, connection.files)
     with always_cleaning_up(background.close), _with_remedies(connection):
@@ -137,13 +150,18 @@ def forwarded(connection: ServiceConnection) -> Iterator[tuple[str, Path]]:
 
 @contextmanager
 def _forwarded_to_all_pods(kubectl: Kubectl, service: Service, client: str) -> Iterator[tuple[str, Path]]:
-    """Like `forwarded`, with a directory that lists a tunnel to each pod, as a mounted Secret lists the pods."""
+    """Open a port-forward to each running pod of a service, and yield the first address and a directory.
+
+    The directory holds the client certificate and a file with the local addresses of all pods. It has the same layout
+    as a mounted client Secret, so that a client can use it to reach every pod.
+    """
     names = pod_names(service)
     running = [pod.name for pod in map(Pod, kubectl.items("pods", *names)) if pod.running]
     first = prepare_connection(kubectl, service, client, next(iter(running), names[0]))
     with ExitStack() as tunnels:
         address, directory = tunnels.enter_context(forwarded(first))
-        # A pod that is not running gets an address that never answers, so that it is not taken for an empty one.
+        # A pod that is not running gets an address that never answers, so that the client does not conclude that the
+        # pod has no subscriptions.
         pods = {name: f"unix:{directory}/{name}" for name in names} | {first.pod: address}
         for name in running[1:]:
             pods[name], _ = tunnels.enter_context(forwarded(replace(first, primary=name)))

@@ -1,7 +1,8 @@
-"""Calls the Store of another namespace as one of a team's StoreUsers.
+"""Lets a team call a Store that runs in another namespace, by logging in as one of the team's StoreUsers.
 
-A team has no role in that namespace, and a port-forward there would count as a local client. The port-forward
-therefore goes to a temporary pod in the team's namespace, which connects to the Store like any application.
+A port-forward directly to the Store is not used, for two reasons. The team has no Kubernetes permissions in the Store's
+namespace, and the Store would treat the connection as coming from its own machine. Instead, the port-forward goes to a
+temporary relay pod in the team's namespace, which connects to the Store as any application does.
 """
 
 import base64
@@ -35,13 +36,16 @@ from forebay.util.termination import always_cleaning_up
 RELAY = "forebay-relay"
 READY_FILE = f"{TEMPORARY.path}/ready"
 RESOURCES = {"requests": {"cpu": "10m", "memory": "64Mi"}, "limits": {"cpu": "500m", "memory": "64Mi"}}
-"""With every amount, because a quota refuses a pod that omits one."""
+"""CPU and memory requests and limits of the pod that relays connections to a shared Store.
+
+All four values are set, because a ResourceQuota refuses a pod that omits one.
+"""
 START_SECONDS = 120
 
 
 @dataclass(frozen=True)
 class TeamLogin:
-    """What a StoreUser needs to call a shared Store."""
+    """The address, virtual host and credentials with which a StoreUser calls a Store in another namespace."""
 
     user: str
     virtual_host: str
@@ -52,7 +56,10 @@ class TeamLogin:
 
 
 def users_of_shared_store(kubectl: Kubectl, name: str) -> list[Resource]:
-    """Return the StoreUsers of the Store `NAME` or `NAME.NAMESPACE` in another namespace. Raises `KubectlError`."""
+    """Return this namespace's StoreUsers that refer to the named Store in another namespace.
+
+    `name` has the form `NAME` or `NAME.NAMESPACE`. Raises `KubectlError`.
+    """
     users: list[Resource] = []
     with suppress(ForbiddenError):
         users = [Resource(body) for body in kubectl.items(PLURALS["StoreUser"])]
@@ -66,7 +73,11 @@ def _store_of(user: Resource) -> str:
 
 
 def choose_user(users: Sequence[Resource], client: str) -> Resource:
-    """Return the user that `--client` names; by default `kubectl`, or else the only one. Raises `InputError`."""
+    """Return the StoreUser to log in as, which is the one that `--client` names.
+
+    If `client` is the default, `kubectl`, and no usable StoreUser has that name, return the only usable one. A
+    StoreUser is usable if its certificate comes from the operator. Raises `InputError`.
+    """
     stores = sorted(set(map(_store_of, users)))
     if len(stores) > 1:
         raise InputError("several shared Stores have this name", f"Specify one of {', '.join(stores)}.")
@@ -105,7 +116,10 @@ def read_login(kubectl: Kubectl, user: Resource) -> TeamLogin:
 
 
 def relay_pod(name: str, login: TeamLogin) -> Body:
-    """Build the pod that relays to the Store. It gets no credentials."""
+    """Build a temporary pod that relays connections to a Store in another namespace.
+
+    The pod is given no credentials.
+    """
     listens = {"exec": {"command": ["test", "-e", READY_FILE]}, "periodSeconds": 1, "failureThreshold": START_SECONDS}
     container = ContainerSpec(
         name="relay",
@@ -122,9 +136,10 @@ def relay_pod(name: str, login: TeamLogin) -> Body:
 
 @contextmanager
 def relayed(kubectl: Kubectl, login: TeamLogin) -> Iterator[tuple[str, Path]]:
-    """Yield the Store's address and the certificate's directory, and select the user's virtual host.
+    """Connect to a Store in another namespace through a temporary relay pod, for the duration of the block.
 
-    Raises `CliError`.
+    Yields the local address that leads to the Store, and the directory with the client certificate. Commands in the
+    block use the virtual host of `login`. Raises `CliError`.
     """
     name = f"{RELAY}-{token_hex(4)}"
     with always_cleaning_up(partial(_delete, kubectl, name)):

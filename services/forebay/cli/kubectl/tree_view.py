@@ -23,7 +23,10 @@ from forebay.util.printable import printable_line
 UNLIMITED_WIDTH = 10_000
 COLUMNS = ("resource", "ready", "reason", "age", "details")
 REVISION_NOTES = {"UpToDate": " (applied)", "Applying": " (not applied yet)"}
-"""The note shown after the revision, by the reason of the Progressing condition."""
+"""Maps the reason of a resource's Progressing condition to a note, such as " (applied)".
+
+The status table shows the note after the resource's configuration revision.
+"""
 Row = tuple[str, str, str, str, str]
 
 
@@ -35,10 +38,10 @@ def show_status(kubectl: Kubectl, resource: str, output: Output) -> None:
     risks = audit(found, branches)
     outages = operator_notices(kubectl) if branches else []
     if output is Output.JSON:
-        listed = [problem_json(each) for each in problems(branches)]
+        listed = [problem_json(problem) for problem in problems(branches)]
         resources = [tree_json(branch, now) for branch in branches]
-        notices = [notice_json(each) for each in (*outages, *service_notices(branches))]
-        warnings = [warning_json(each) for each in risks]
+        notices = [notice_json(notice) for notice in (*outages, *service_notices(branches))]
+        warnings = [warning_json(risk) for risk in risks]
         print_json({"problems": listed, "notices": notices, "warnings": warnings, "resources": resources})
     elif branches:
         print_trees(branches, now, outages)
@@ -49,16 +52,19 @@ def show_status(kubectl: Kubectl, resource: str, output: Output) -> None:
 
 
 def audit(found: Inventory, branches: Sequence[Branch]) -> list[Risk]:
-    """Return the warnings of `forebay validate` about the resources in the trees."""
-    parsed = read_objects([with_server_side_record(each.body) for each in found.resources])
-    manifests = Manifests(tuple(each.resource for each in parsed if each.resource))
-    resources = (each.resource for root in branches for each in root.walk())
-    shown = {(each.kind, each.namespace, each.name) for each in resources}
+    """Run the risk checks of `forebay validate`, and return their warnings about the resources in `branches`."""
+    parsed = read_objects([with_server_side_record(resource.body) for resource in found.resources])
+    manifests = Manifests(tuple(reading.resource for reading in parsed if reading.resource))
+    resources = (branch.resource for root in branches for branch in root.walk())
+    shown = {(resource.kind, resource.namespace, resource.name) for resource in resources}
     return [risk for risk in cluster_risks(manifests) if risk.resource.identity in shown]
 
 
 def print_trees(branches: Sequence[Branch], now: datetime, outages: Sequence[Notice] = ()) -> None:
-    """Print the notices and problems, then one table per namespace."""
+    """Print the output of `kubectl forebay status` as text.
+
+    Notices and problems come first, followed by a table of resources and pods for each namespace.
+    """
     console = stdout()
     # Like kubectl, let long lines wrap instead of truncating names.
     wide = PlainConsole(UNLIMITED_WIDTH)
@@ -81,7 +87,7 @@ def problem_text(problem: Problem) -> str:
 
 
 def rows(branches: Iterable[Branch], now: datetime) -> Iterator[Row]:
-    """Yield the table rows of the trees."""
+    """Yield the rows of the `kubectl forebay status` table, for the resources and pods in `branches`."""
     for branch in branches:
         yield from _rows(branch, now, "", "")
 
@@ -91,13 +97,13 @@ def _rows(branch: Branch, now: datetime, stem: str, below: str) -> Iterator[Row]
     ready = resource.ready
     yield stem + resource.title, ready.status, ready.reason, format_age(resource.age(now)), figures(resource)
     inner: list[Pod | Branch] = [*branch.pods, *branch.children]
-    for each in inner:
-        last = each is inner[-1]
+    for child in inner:
+        last = child is inner[-1]
         stem, deeper = below + ("└─ " if last else "├─ "), below + ("   " if last else "│  ")
-        if isinstance(each, Branch):
-            yield from _rows(each, now, stem, deeper)
+        if isinstance(child, Branch):
+            yield from _rows(child, now, stem, deeper)
         else:
-            yield _pod_row(each, now, stem)
+            yield _pod_row(child, now, stem)
 
 
 def _pod_row(pod: Pod, now: datetime, stem: str) -> Row:
@@ -130,7 +136,7 @@ def tree_json(branch: Branch, now: datetime) -> dict[str, Any]:
         "generation": resource.generation,
         "observed_generation": resource.observed,
         "ready": _condition_json(resource.ready),
-        "conditions": [_condition_json(each) for each in resource.conditions.values()],
+        "conditions": [_condition_json(condition) for condition in resource.conditions.values()],
         "figures": resource.figures,
         "age": resource.age(now).total_seconds(),
         "pods": [_pod_json(pod, now) for pod in branch.pods],
@@ -149,7 +155,7 @@ def problem_json(problem: Problem) -> dict[str, Any]:
 
 
 def notice_json(notice: Notice) -> dict[str, str]:
-    """Convert a notice for JSON output."""
+    """Convert an informational message of `kubectl forebay status` to a dict for JSON output."""
     return {"about": notice.title, "namespace": notice.namespace, "message": notice.message, "next": notice.next_step}
 
 

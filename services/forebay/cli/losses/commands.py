@@ -12,7 +12,7 @@ group = typer.Typer(no_args_is_help=True, help=HELP)
 
 @group.command("list", epilog="Example: `forebay losses list`")
 def list_(address: AddressOption = DEFAULT_STORE, tls: TlsOption = None, output: OutputOption = Output.TABLE) -> None:
-    """List the losses that have not been cleared."""
+    """List the data that the service has found missing or damaged on its disk, except entries already cleared."""
     from forebay.cli import async_runner
     from forebay.cli.losses import views
 
@@ -21,7 +21,10 @@ def list_(address: AddressOption = DEFAULT_STORE, tls: TlsOption = None, output:
 
 @group.command(epilog="Example: `forebay losses clear`")
 def clear(address: AddressOption = DEFAULT_STORE, tls: TlsOption = None, output: OutputOption = Output.TABLE) -> None:
-    """Clear all losses, which ends their conditions, and list them a last time. No message is restored or deleted."""
+    """Clear the service's record of missing or damaged data, and print the cleared entries.
+
+    This also ends the status conditions that report these losses. No message is restored or deleted.
+    """
     from forebay.cli import async_runner
     from forebay.cli.losses import views
 

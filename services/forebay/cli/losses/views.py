@@ -13,13 +13,13 @@ COLUMNS = ("reason", "kind", "name", ">messages", ">damaged records", "last foun
 
 
 async def list_losses(address: str, tls: Path | None, output: Output) -> None:
-    """Print the record of losses."""
+    """Print what a service has found missing or damaged on its disk."""
     async with LifecycleClient.connect(address, tls) as client:
         _print("", await client.losses(), output)
 
 
 async def clear_losses(address: str, tls: Path | None, output: Output) -> None:
-    """Empty the record of losses, and print what it held."""
+    """Clear a service's record of missing or damaged data, and print the entries that were cleared."""
     async with LifecycleClient.connect(address, tls) as client:
         _print("Cleared", await client.clear_losses(), output)
 

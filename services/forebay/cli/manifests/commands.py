@@ -69,10 +69,11 @@ def apply(
 ) -> None:
     """Apply manifests to running services without restarting them.
 
-    The files replace the configuration, unless --merge is given. A queue or peer that they omit is detached: its
-    messages are retained, and served again when it returns. A restart reads the files that the service started with.
-    If the data directory exists, the UIDs of new resources are recorded there.
-    The exit status is 1 if a resource was not applied.
+    The files replace the configuration, unless --merge is given. A peer or a durable queue that the files omit is
+    detached: its messages are retained, and are served again if it is added back.
+
+    After a restart, a service again reads the files that it was started with. If the data directory exists, the UIDs of
+    new resources are recorded there. The exit status is 1 if a resource was not applied.
     """
     from forebay.cli.async_runner import run_loop
     from forebay.cli.manifests.apply import ApplyMode, apply_files

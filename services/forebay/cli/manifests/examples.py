@@ -13,14 +13,14 @@ from forebay.util.examples import examples_root
 
 
 class Example(NamedTuple):
-    """The example of one service."""
+    """The example files that `forebay init` writes for one kind of service, and commands to try with them."""
 
     sources: dict[str, str]
-    """Target subdirectory by directory of `examples`."""
+    """Maps each directory of example files, below `examples`, to the output subdirectory that it is copied to."""
     commands: tuple[str, ...]
     """Commands to try against the running service."""
     default: bool = True
-    """Whether it is written when no example is named. Such examples have no port in common."""
+    """Whether the example is written when the user names none. The default examples have no port in common."""
 
 
 EXAMPLES = {

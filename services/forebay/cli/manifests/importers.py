@@ -45,13 +45,17 @@ WRONG_KINDS = {
     re.compile(r"\A(?:\x1f\u2039|PK\x03\x04|BZh[1-9]|\xfd7zXZ)"): "is compressed; unpack it first",
     re.compile(r"\x00"): "is not a text file",
 }
-"""Files that are likely to be given by mistake, and what to say about them."""
+"""Patterns that recognize files which are often passed to `forebay import` by mistake, with an error text each."""
 WORKERS_ADVICE = (
     "Set spec.forwarding.workers to 200 in announcer.yaml, unless the trackers limit concurrent requests.\n"
     "With the default, a client that starts thousands of torrents has some of its announces refused."
 )
 _STRAY_BYTES = {0xDC00 + byte: bytes([byte]).decode("cp1252", "replace") for byte in range(0x80, 0x100)}
-"""The Windows-1252 character for each escaped byte. Unlike Latin-1, it has no control characters or line breaks."""
+"""A `str.translate` table that replaces bytes which are not valid UTF-8 with their Windows-1252 characters.
+
+Its keys are the surrogates that `surrogateescape` decoding produces for such bytes. Latin-1 is not used, because it
+would turn some of them into control characters or line breaks.
+"""
 _STRAY_BYTE_IN_SETTING = re.compile(r"(?![ \t]*#)(?:(?![ \t]#).)*?[\udc80-\udcff]")
 
 
@@ -68,20 +72,27 @@ class ImportResult:
     notes: list[tuple[str, str, str]]
     """Location, setting and reason of each setting that was not converted exactly."""
     broker: str = ""
-    """The kind of broker, if the result is a Store. It can then be merged into a directory."""
+    """The kind of message broker whose configuration was converted to Store manifests.
+
+    It is empty if the import produced another kind of service. Only Store manifests can be merged into an existing
+    directory.
+    """
     advice: str = ""
-    """A change to the result that the user should consider."""
+    """Advice for the user on how to adjust the generated manifests, or an empty string."""
 
 
 @dataclass(frozen=True)
 class ImportReport:
-    """What an import has done, or would do."""
+    """The report of `forebay import`: the generated manifests, and the changes to existing ones.
+
+    In a dry run, it describes what would be written.
+    """
 
     imported: ImportResult
     directory: Path | None
     files: Sequence[object]
     changes: Sequence[Change] | None = None
-    """None unless the directory had manifests already."""
+    """The changes to the existing manifests, or None if the directory had none."""
     dry_run: bool = False
 
     def as_json(self) -> dict[str, Any]:
@@ -90,11 +101,14 @@ class ImportReport:
             "files": list(map(str, self.files)),
             "resources": [{"kind": kind, "name": name} for kind, name in self.imported.resources],
             "notes": notes_as_json(self.imported.notes),
-            "changes": [each._asdict() for each in self.changes or ()],
+            "changes": [change._asdict() for change in self.changes or ()],
         }
 
     def print(self) -> None:
-        """Print the resources or what has changed, and the notes."""
+        """Print the imported resources, or the changes if the directory already had manifests.
+
+        The import's notes and advice follow.
+        """
         resources = self.imported.resources
         if self.changes is None:
             place = "would be written" if self.dry_run else f"in {self.directory}"
@@ -154,7 +168,7 @@ def import_files(paths: Sequence[Path], to: Path, name: str, output: Output, *, 
 
 
 def import_definitions(export: str, to: Path | None, name: str, *, protect: bool, dry_run: bool) -> ImportReport:
-    """Like `import_files`, for RabbitMQ's export. Only a dry run may omit the directory."""
+    """Convert an export of RabbitMQ's definitions to manifests in `to`. Only a dry run may omit the directory."""
     return _save(_convert_rabbitmq([(Path(), export)], name, protect=protect), to, dry_run=dry_run)
 
 
@@ -187,9 +201,9 @@ def _one_importer(sources: Sequence[Source]) -> Importer:
 def _detect_importer(source: Source) -> Importer:
     path, text = source
     problem = next((problem for pattern, problem in WRONG_KINDS.items() if pattern.search(text)), "")
-    importer = None if problem else next((each for each in IMPORTERS if each.accepts(path, text)), None)
+    importer = None if problem else next((option for option in IMPORTERS if option.accepts(path, text)), None)
     if importer is None:
-        known = "; ".join(each.files for each in IMPORTERS)
+        known = "; ".join(option.files for option in IMPORTERS)
         problem = problem or ("has an unsupported format" if text.strip() else "is empty")
         raise InputError(f"{path} {problem}", f"Supported files: {known}.")
     return importer
@@ -273,7 +287,7 @@ def _convert_forwarders(sources: Sequence[Source], name: str) -> ImportResult:
         {file: dump_manifests(manifests) for file, manifests in files.items()},
         # The URLs may contain passkeys.
         frozenset(files),
-        [(each["kind"], each["metadata"]["name"]) for each in (announcer, *forwarders)],
+        [(item["kind"], item["metadata"]["name"]) for item in (announcer, *forwarders)],
         [*notes],
         advice=WORKERS_ADVICE,
     )
@@ -294,9 +308,9 @@ def _convert_rabbitmq(sources: Sequence[Source], name: str, *, protect: bool = F
         ("policies", "policy"),
     ):
         files |= _manifest_files(
-            stem, [each for subject, each in found.manifests.items() if subject.kind.endswith(kind)]
+            stem, [manifest for subject, manifest in found.manifests.items() if subject.kind.endswith(kind)]
         )
-    resources = [(each["kind"], each["metadata"]["name"]) for each in found.manifests.values()]
+    resources = [(manifest["kind"], manifest["metadata"]["name"]) for manifest in found.manifests.values()]
     return ImportResult(files, secret, resources, found.notes, "rabbitmq")
 
 
@@ -304,12 +318,15 @@ def _convert_mosquitto(sources: Sequence[Source], name: str) -> ImportResult:
     found = MosquittoImport(dict(sources), name, read_text)
     secrets = _manifest_files("secrets", found.secrets)
     files = secrets | _manifest_files("store", [found.store]) | _manifest_files("users", found.users)
-    resources = [(each["kind"], each["metadata"]["name"]) for each in (found.store, *found.users)]
+    resources = [(item["kind"], item["metadata"]["name"]) for item in (found.store, *found.users)]
     return ImportResult(files, frozenset(secrets), resources, list(dict.fromkeys(found.notes)), "mosquitto")
 
 
 def _manifest_files(stem: str, manifests: Sequence[dict[str, Any]]) -> dict[str, str]:
-    """Return the YAML by file name, divided so that no file is too large to be read back."""
+    """Serialize manifests as YAML, and return the text of each output file by file name.
+
+    If the text exceeds `MAX_TEXT_BYTES`, the manifests are divided among several files, so that they can be read back.
+    """
     text = dump_manifests(manifests)
     if len(text.encode()) <= MAX_TEXT_BYTES or not (half := len(manifests) // 2):
         return {f"{stem}.yaml": text}

@@ -24,7 +24,7 @@ from forebay.util.plurals import Count
 
 
 def validate_files(files: Sequence[Path], output: Output) -> None:
-    """Print the resources in the files and any warnings. Raises `ManifestError` with all errors."""
+    """Validate manifest files, and print their resources and any warnings. Raises `ManifestError` with all errors."""
     try:
         manifests = read_files(files, teams=True, check=lambda manifests: asyncio.run(service_violations(manifests)))
     except ManifestError as error:

@@ -29,7 +29,7 @@ SNAPSHOT = "is a periodic snapshot, so it lacks what Mosquitto has received and 
 
 @dataclass(frozen=True)
 class Job:
-    """The options of the command."""
+    """The command-line options of `forebay migrate mosquitto`."""
 
     path: Path
     dry_run: bool
@@ -37,11 +37,14 @@ class Job:
     retry_seconds: float
     output: Output
     manifests: Sequence[Path] = ()
-    """Those of the Store, with which a dry run rehearses the load."""
+    """The Store's manifests, with which a dry run rehearses the load."""
 
 
 async def migrate_mosquitto(address: str, tls: Path | None, job: Job) -> None:
-    """Run the command. Raises `CliError`, `OSError` or `ServiceError`, and `IncompleteError` after any loss."""
+    """Run `forebay migrate mosquitto`, which loads a Mosquitto database file into a Store.
+
+    Raises `CliError`, `OSError` or `ServiceError`, and `IncompleteError` if any data was left behind or dropped.
+    """
     configure_logs("error")
     database = read_database(job.path)
     account = Account.of(database)
@@ -82,7 +85,11 @@ async def _load(
 
 
 async def _probe(address: str, tls: Path | None) -> list[str]:
-    """Return a warning unless the real Store would accept a load. A rehearsal may come before it runs."""
+    """Return a warning if the Store at `address` is unreachable or would refuse to load Mosquitto's data.
+
+    This check is part of a dry run. A failure is not an error, because the user may do the dry run before starting the
+    Store.
+    """
     try:
         async with asyncio.timeout(STORE_PROBE_SECONDS), connect(address, tls) as store:
             await read_totals(store)
@@ -93,7 +100,7 @@ async def _probe(address: str, tls: Path | None) -> list[str]:
 
 def _check_complete(account: Account, job: Job) -> None:
     lost = account.queued.discarded
-    left = sum(each.left for each in account)
+    left = sum(counts.left for counts in account)
     if job.dry_run and (lost or left):
         remedy = "Change the manifests, and repeat the dry run before you stop Mosquitto."
         raise IncompleteError(f"{Count(lost + left, 'item'):,} would be refused or dropped", remedy)
@@ -108,7 +115,10 @@ def _check_complete(account: Account, job: Job) -> None:
 
 
 def read_database(path: Path) -> Database:
-    """Read a file, or the one in a directory. Raises `InputError` or `OSError`."""
+    """Read and parse a Mosquitto database file. If `path` is a directory, read the file `FILE_NAME` in it.
+
+    Raises `InputError` or `OSError`.
+    """
     if path.is_dir():
         path /= FILE_NAME
     with path.open("rb") as file:
@@ -127,7 +137,7 @@ def _show(
     warnings = [*_warnings(database, account), *probed]
     if job.output is Output.JSON:
         rehearsed = {"notes": notes_as_json(notes)} if job.manifests else {}
-        print_json({"state": [each.as_json() for each in account], "warnings": warnings} | rehearsed)
+        print_json({"state": [counts.as_json() for counts in account], "warnings": warnings} | rehearsed)
         return
     print_columns("kind", COLUMNS[:1] if job.dry_run and not job.manifests else COLUMNS, account)
     for counts in account:

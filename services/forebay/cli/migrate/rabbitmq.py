@@ -56,7 +56,7 @@ AT_LIMIT = (
 
 @dataclass(frozen=True)
 class Job:
-    """The options of the command."""
+    """The command-line options of `forebay migrate rabbitmq` and `forebay migrate to-rabbitmq`."""
 
     dry_run: bool
     moves: bool
@@ -72,7 +72,10 @@ class Job:
 
 
 async def migrate_rabbitmq(endpoint: Endpoint, address: str, tls: Path | None, job: Job) -> None:
-    """Move to a Store. Raises `CliError` or `ServiceError`, and `IncompleteError` if messages are left."""
+    """Convert RabbitMQ's definitions, and then show the migration plan or move the messages to a Store.
+
+    Raises `CliError` or `ServiceError`, and `IncompleteError` if messages are left.
+    """
     configure_logs("error")
     async with AsyncExitStack() as stack:
         api = ManagementApi(endpoint, await stack.enter_async_context(aiohttp.ClientSession()))
@@ -103,7 +106,10 @@ async def migrate_rabbitmq(endpoint: Endpoint, address: str, tls: Path | None, j
 
 
 async def return_to_rabbitmq(store: Endpoint, rabbitmq: Endpoint, job: Job) -> None:
-    """Move from a Store to RabbitMQ. Raises like `migrate_rabbitmq`."""
+    """Move messages from a Store to RabbitMQ.
+
+    Raises `CliError` or `ServiceError`, and `IncompleteError` if messages are left.
+    """
     configure_logs("error")
     async with AsyncExitStack() as stack:
         session = await stack.enter_async_context(aiohttp.ClientSession())
@@ -138,7 +144,10 @@ async def return_to_rabbitmq(store: Endpoint, rabbitmq: Endpoint, job: Job) -> N
 
 
 async def _checked_overview(api: ManagementApi, endpoint: Endpoint) -> Overview:
-    """Refuse two URLs in the wrong order."""
+    """Fetch the overview from a broker's management API, and check that it is the expected product.
+
+    Raises `InputError` if it is not, for example because the URLs of the Store and RabbitMQ were swapped.
+    """
     overview = await api.overview()
     if (overview.product_name == STORE_PRODUCT) != (endpoint.broker is STORE):
         problem = f"{endpoint.broker.url_argument} {endpoint.api} is not {endpoint.broker.name}"
@@ -147,7 +156,7 @@ async def _checked_overview(api: ManagementApi, endpoint: Endpoint) -> Overview:
 
 
 def _pool(kind: Callable[[Endpoint, Listener, str], C], endpoint: Endpoint, overview: Overview) -> ConnectionPool[C]:
-    listener = endpoint.choose_listener([(each.protocol, each.port) for each in overview.listeners])
+    listener = endpoint.choose_listener([(entry.protocol, entry.port) for entry in overview.listeners])
     return ConnectionPool(kind, endpoint, listener, overview.cluster_name)
 
 
@@ -165,18 +174,27 @@ def _provider(survey: Survey, target: Target, source: Overview, job: Job) -> Pro
 
 
 async def _retry_warnings(rabbitmq: ManagementApi, survey: Survey) -> list[str]:
-    """A plan does not see the exchanges of the messages, so it assumes those to which their queue is bound."""
+    """Return a warning for each queue whose messages may be unable to move back to RabbitMQ.
+
+    A queue is not moved if RabbitMQ's permissions would keep its consumers from republishing a message for a retry.
+    That depends on the exchange of each message. A dry run reads no messages, so it checks the exchanges to which the
+    queue is bound instead.
+    """
     permissions = await rabbitmq.permissions()
     warnings = []
     for name, queue in sorted(survey.queues.items()):
-        exchanges = {each.source for each in survey.routes.bindings_to(name)} - {""}
+        exchanges = {binding.source for binding in survey.routes.bindings_to(name)} - {""}
         if name in survey.counts and queue.is_readable and (problem := refused_retries(queue, exchanges, permissions)):
             warnings.append(f"{name}: its messages may have to stay, since {problem}")
     return warnings
 
 
 async def _count_internal_queues(store: ManagementApi, survey: Survey) -> list[str]:
-    """Add the messages that no client can consume to the counts, or return a warning if they are unknown."""
+    """Count the Store's delayed messages and undeliverable dead letters as left behind by the migration.
+
+    They cannot be moved, because no client can consume them. The counts are added to `survey`. Returns a warning if the
+    Store does not report these messages.
+    """
     queues = await store.internal_queues()
     if queues is None:
         return [
@@ -192,20 +210,26 @@ async def _count_internal_queues(store: ManagementApi, survey: Survey) -> list[s
 
 
 def _check_complete(survey: Survey, direction: Direction) -> None:
-    if count := sum(each.may_have_messages and each.problem != plan.EXCLUSIVE for each in survey.counts.values()):
+    if count := sum(queue.may_have_messages and queue.problem != plan.EXCLUSIVE for queue in survey.counts.values()):
         problem = f"messages are left in {count:,} of {direction.source.name}'s queues"
         raise IncompleteError(problem, "Remove the causes, and run the command again.")
 
 
 async def _dependencies(api: ManagementApi, survey: Survey) -> list[Dependency]:
-    """Return those of the virtual hosts with selected queues."""
+    """Return the dependencies that force applications to switch to the new broker together.
+
+    Only virtual hosts with queues selected for migration are included.
+    """
     hosts = {split(name)[0] for name in survey.counts}
     found = find_dependencies(survey.queues.values(), await api.exchanges(), await api.bindings())
-    return [each for each in found if each.virtual_host in hosts]
+    return [dependency for dependency in found if dependency.virtual_host in hosts]
 
 
 def _import(export: str, job: Job) -> dict[str, Any]:
-    """Convert the definitions if that is asked for, and return the JSON report."""
+    """Convert RabbitMQ's exported definitions to manifests, and return the report as JSON data.
+
+    Nothing is converted if the command moves messages and has no output directory.
+    """
     if job.moves and job.directory is None:
         return {}
     report = import_definitions(export, job.directory, job.store_name, protect=job.protect, dry_run=job.dry_run)
@@ -216,19 +240,26 @@ def _import(export: str, job: Job) -> dict[str, Any]:
 
 
 def _warnings(definitions: Definitions) -> list[str]:
-    delayed = (each for each in definitions.exchanges if each.type == "x-delayed-message")
-    return [f"exchange {qualify(each.vhost, each.name)}: {DELAYED}" for each in delayed]
+    delayed = (exchange for exchange in definitions.exchanges if exchange.type == "x-delayed-message")
+    return [f"exchange {qualify(exchange.vhost, exchange.name)}: {DELAYED}" for exchange in delayed]
 
 
 def _risks(survey: Survey) -> list[str]:
-    """Name the quorum queues for which saving a message can come too late."""
+    """Return a warning about RabbitMQ quorum queues that could lose a message during the migration.
+
+    Such a queue has a delivery limit but no dead-letter exchange. The list is empty if none of them has messages left
+    to move.
+    """
     waiting = (name for name, counts in sorted(survey.counts.items()) if counts.left and name in survey.queues)
     names = [name for name in waiting if plan.may_drop_returns(survey.queues[name])]
     return [f"quorum queues {name_some(names)}: {AT_LIMIT}"] if names else []
 
 
 async def _queues_if_running(target: Target) -> dict[str, TargetQueue]:
-    """A plan needs no Store, since it comes before the manifests."""
+    """Return the queues of the migration's target broker, or an empty dict if it does not answer.
+
+    That is no error, because users often plan a migration before the Store exists.
+    """
     try:
         async with asyncio.timeout(STORE_PROBE_SECONDS):
             return await target.queues()
@@ -248,7 +279,10 @@ async def _move(migration: Migration, survey: Survey, stopping: asyncio.Event, j
 
 @contextmanager
 def _stopping_on_signals(stopping: asyncio.Event) -> Iterator[None]:
-    """Let Ctrl-C and SIGTERM end the run in order. A second signal ends the process, which loses nothing either."""
+    """During the block, make Ctrl-C and SIGTERM set `stopping`, so that the migration shuts down gracefully.
+
+    A second signal exits the process immediately. The source broker then requeues the unacknowledged messages.
+    """
     loop = asyncio.get_running_loop()
     signals = 0
 
@@ -273,10 +307,10 @@ def _show(
     queues = [survey.counts[name] for name in sorted(survey.counts)]
     column = "in_store" if direction is FORWARD else "in_rabbitmq"
     if job.output is Output.JSON:
-        rows = [each.as_json() for each in queues]
+        rows = [counts.as_json() for counts in queues]
         for row in rows:
             row[column] = row.pop("in_store")
-        planned = {} if job.moves else {"switch_together": [each._asdict() for each in dependencies]}
+        planned = {} if job.moves else {"switch_together": [item._asdict() for item in dependencies]}
         print_json(report | planned | {"queues": rows})
         return
     if job.moves:
@@ -289,7 +323,7 @@ def _show(
 
 
 def _next_steps(queues: Sequence[QueueCounts], job: Job, direction: Direction) -> Iterator[str]:
-    if count := sum(each.possible_duplicates for each in queues):
+    if count := sum(counts.possible_duplicates for counts in queues):
         cause = "RabbitMQ had delivered" if direction is FORWARD else "RabbitMQ or a consumer may have received"
         yield f"{cause} {count:,} of the messages before. {job.duplicates} names them."
     if job.dry_run:

@@ -17,11 +17,11 @@ def warn(text: str) -> None:
 
 
 def describe_progress(queues: Sequence[QueueCounts], unit: str = "message") -> str:
-    """Return one line with the totals."""
-    moved = Count(sum(each.moved for each in queues), unit)
-    left = Count(sum(each.left for each in queues), "is", "are")
+    """Return a progress line for a migration: how many messages were moved, and how many are left."""
+    moved = Count(sum(queue.moved for queue in queues), unit)
+    left = Count(sum(queue.left for queue in queues), "is", "are")
     line = f"Moved {moved:,}; {left:,} left"
-    stuck = [each for each in queues if each.may_have_messages and each.problem]
+    stuck = [queue for queue in queues if queue.may_have_messages and queue.problem]
     if not stuck:
         return line
     others = f" (and {Count(len(stuck) - 1, 'more queue'):,})" * (len(stuck) > 1)
@@ -29,12 +29,12 @@ def describe_progress(queues: Sequence[QueueCounts], unit: str = "message") -> s
 
 
 def print_plan(queues: Sequence[QueueCounts]) -> None:
-    """Print what a move would do with the queues that have messages."""
-    waiting = [each for each in queues if each.may_have_messages]
+    """Print the migration plan for each queue that may have messages, and how many messages can move now."""
+    waiting = [queue for queue in queues if queue.may_have_messages]
     if waiting:
-        print_listing(("queue", ">messages", "plan"), ((each.queue, each.left_text, _plan(each)) for each in waiting))
-    movable = sum(each.left for each in waiting if not each.problem)
-    total = sum(each.left for each in waiting)
+        print_listing(("queue", ">messages", "plan"), ((row.queue, row.left_text, _plan(row)) for row in waiting))
+    movable = sum(queue.left for queue in waiting if not queue.problem)
+    total = sum(queue.left for queue in waiting)
     empty = Count(len(queues) - len(waiting), "queue is", "queues are")
     echo(f"{movable:,} of {total:,} messages can move now. {empty:,} empty.")
 
@@ -44,32 +44,35 @@ def _plan(counts: QueueCounts) -> str:
 
 
 def print_counts(queues: Sequence[QueueCounts], target_column: str, target: str) -> None:
-    """Print the counts of the queues that had messages, and why any are left."""
-    used = [each for each in queues if each.before or each.moved or each.may_have_messages]
+    """Print a migration's message counts for each queue that had messages.
+
+    If messages were left behind in a queue, also print the reason.
+    """
+    used = [queue for queue in queues if queue.before or queue.moved or queue.may_have_messages]
     fields = ("before", "arrived", "removed", "moved", "left", "possible_duplicates", "in_store")
-    totals = ("(total)", *(_number(sum(getattr(each, field) or 0 for each in used)) for field in fields))
+    totals = ("(total)", *(_number(sum(getattr(queue, field) or 0 for queue in used)) for field in fields))
     headings = (*fields[:-1], target_column)
     print_listing(_headings("queue", headings), [*_rows(fields, used), totals])
-    for each in used:
-        if each.may_have_messages:
-            echo_line(f"{each.queue}: {each.left_text} left: {each.problem}")
-        if each.discarded:
-            echo_line(f"{each.queue}: {each.discarded:,} expired in {target}, or exceeded the queue's limit there")
+    for queue in used:
+        if queue.may_have_messages:
+            echo_line(f"{queue.queue}: {queue.left_text} left: {queue.problem}")
+        if queue.discarded:
+            echo_line(f"{queue.queue}: {queue.discarded:,} expired in {target}, or exceeded the queue's limit there")
 
 
 def print_columns(heading: str, fields: Sequence[str], counts: Sequence[QueueCounts]) -> None:
-    """Print a table of these fields."""
+    """Print a table with one row for each item of `counts`, and one column for each attribute named in `fields`."""
     print_listing(_headings(heading, fields), _rows(fields, counts))
 
 
 def print_dependencies(dependencies: Sequence[Dependency]) -> None:
-    """Print what must switch together."""
+    """Print the virtual hosts whose applications must all switch to the new broker at the same time."""
     if dependencies:
-        rows = [(each.virtual_host, each.kind, name_some(each.names)) for each in dependencies]
+        rows = [(item.virtual_host, item.kind, name_some(item.names)) for item in dependencies]
         echo()
         echo("Switch all applications of each of these virtual hosts together:")
         print_listing(("virtual host", "because of", "queues or exchanges"), rows)
-    kinds = {each.kind for each in dependencies}
+    kinds = {dependency.kind for dependency in dependencies}
     if kinds - {HASHED}:
         echo("A reply or broadcast reaches only the temporary queues in the broker that its sender uses.")
     if HASHED in kinds:
@@ -77,7 +80,7 @@ def print_dependencies(dependencies: Sequence[Dependency]) -> None:
 
 
 def name_some(names: Sequence[str]) -> str:
-    """Return the first names, and the number of the others."""
+    """Join the first `NAMED_QUEUES` names with commas, and append "and N more" if some were left out."""
     others = f" and {len(names) - NAMED_QUEUES:,} more" * (len(names) > NAMED_QUEUES)
     return ", ".join(map(repr, names[:NAMED_QUEUES])) + others
 
@@ -87,7 +90,7 @@ def _headings(first: str, fields: Sequence[str]) -> list[str]:
 
 
 def _rows(fields: Sequence[str], counts: Sequence[QueueCounts]) -> list[Sequence[str]]:
-    return [(each.queue, *(_number(getattr(each, field)) for field in fields)) for each in counts]
+    return [(row.queue, *(_number(getattr(row, field)) for field in fields)) for row in counts]
 
 
 def _number(count: int | None) -> str:

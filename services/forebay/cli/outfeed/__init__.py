@@ -1,1 +1,1 @@
-"""The `forebay outfeed` and `forebay top` commands."""
+"""The `forebay outfeed` commands."""

@@ -11,16 +11,19 @@ from forebay.cli.terminal import echo
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 
 WAITING = ("deferred", "queued", "in_flight")
-"""Counters of articles that are not settled yet."""
+"""Names of the peer counters for articles that have no final outcome yet."""
 ALWAYS_SHOWN = ("accepted", "refused", "rejected", "deferred", "queued")
 """Columns that are shown even if they are zero for every peer."""
 REACHED = ("accepted", "refused")
-"""Counters of articles that the peer has: it accepted them or already had them."""
+"""Names of the counters for articles that have reached a peer.
+
+An article counts as `refused` if the peer already had it.
+"""
 
 
 @dataclass(frozen=True)
 class DeliverySummary:
-    """A snapshot of a feed's progress."""
+    """A snapshot of how far `forebay up --offer` has got with delivering its articles to the peers."""
 
     files: int
     """Number of articles to offer."""
@@ -35,8 +38,8 @@ class DeliverySummary:
         offer_counts = self.report.counts
         if offer_counts.judged < self.files:
             yield f"{self.files - offer_counts.judged} of {self.files} articles have no verdict"
-        for each in self.report.rejected:
-            yield f"{each.file} was rejected: {each.reason}"
+        for rejected in self.report.rejected:
+            yield f"{rejected.file} was rejected: {rejected.reason}"
 
     def plain(self) -> dict[str, Any]:
         """Return the summary as JSON-compatible data."""
@@ -67,12 +70,12 @@ class DeliverySummary:
 
 
 def peer_columns(peer: pb.PeerStatus) -> dict[str, int]:
-    """Return the counters that sum to a peer's offered articles."""
+    """Return a peer's article counts by table column. Together they add up to the articles offered to the peer."""
     return {name: getattr(peer.counters, name) for name in COLUMNS}
 
 
 def is_settled(peers: Iterable[pb.PeerStatus]) -> bool:
-    """Return whether no peer has pending articles."""
+    """Return whether no peer has an article that is still waiting for its final outcome."""
     return not any(getattr(peer.counters, name) for peer in peers for name in WAITING)
 
 

@@ -33,12 +33,15 @@ class ArticleSource:
         self._files = files
         self._form = form
         self._first_numbers: list[int] = []
-        """Number of the first article of each file opened so far."""
+        """For each file opened so far, the index of its first article among the articles of all files."""
         self.expected = len(files)
-        """Total number of articles, counting one for each file not read yet."""
+        """The estimated total number of articles in the files. Each file that is still unread counts as one article."""
 
     def origin(self, number: int) -> str:
-        """Return the file of an article that was read and, unless it is the first there, its place in the file."""
+        """Return the path of the file that article `number` was read from, for use in a message.
+
+        Unless it is the file's first article, its position in the file is appended.
+        """
         index = bisect_right(self._first_numbers, number) - 1
         place = number - self._first_numbers[index] + 1
         return f"{self._files[index]} (article {place})" if place > 1 else str(self._files[index])
@@ -78,7 +81,7 @@ def _read_file(path: Path, form: ArticleForm) -> Iterator[bytes]:
 
 
 def _read_batch(articles: Iterator[bytes]) -> tuple[list[bytes], Exception | None]:
-    """Return the next articles, and the error that followed them, if any."""
+    """Read the next batch of articles. Returns the batch, and the read error that cut it short or None."""
     batch: list[bytes] = []
     size = 0
     try:

@@ -18,7 +18,7 @@ from forebay.util.plurals import Count
 TERMINATOR = b"\r\n.\r\n"
 MAX_COMPRESSION_LAYERS = 2
 MAX_LINE_BYTES = 1000
-"""Maximum length of the lines that identify a format."""
+"""Maximum bytes to read of a line that is inspected to recognize a file's format, such as an rnews header."""
 _BARE_LINE_END = re.compile(rb"(?<!\r)\n")
 _UNSTUFFED_DOT = re.compile(rb"(?:^|\r\n)\.(?!\.)")
 _RNEWS = re.compile(rb"#! ?rnews +([0-9]{1,12})(?: [^\n]*)?\r?\n")
@@ -37,11 +37,14 @@ _UNSUPPORTED = {
 
 
 class ArticleFormatError(Exception):
-    """A file cannot be split into articles. The message continues the file's name."""
+    """A file cannot be split into articles. The message is worded to follow the file's name."""
 
 
 def split_articles(file: BufferedIOBase, form: ArticleForm, max_bytes: int) -> Iterator[bytes]:
-    """Yield a file's articles in plain form, reading one at a time. Raises `ArticleFormatError`, `OSError`."""
+    """Yield a file's articles one at a time, with CRLF line endings and without dot-stuffing or terminator.
+
+    Raises `ArticleFormatError`, `OSError`.
+    """
     try:
         for article in _split(file, form, max_bytes, 0):
             if len(article) > max_bytes:
@@ -61,7 +64,10 @@ def normalize_article(data: bytes) -> bytes:
 
 
 def is_wire_form(data: bytes) -> bool:
-    """Return whether an article ends with the terminator and has no other line that starts with a single dot."""
+    """Return whether an article is in NNTP wire form, that is, dot-stuffed and terminated.
+
+    It must end with a line that has only a dot, and no other line may start with a single dot.
+    """
     return data.endswith(TERMINATOR) and not _UNSTUFFED_DOT.search(data, 0, len(data) - len(b".\r\n"))
 
 
@@ -129,7 +135,10 @@ def _read_with_lf(file: BufferedIOBase, size: int) -> bytes:
 
 
 def _split_mbox(file: BufferedIOBase, max_bytes: int) -> Iterator[bytes]:
-    """Split at each `From ` line that follows a blank line and precedes a header."""
+    """Yield the articles of an mbox file.
+
+    A new article begins at each `From ` line that follows a blank line and precedes a header.
+    """
     message = bytearray()
     second_last = last = b""
     while line := file.readline(max_bytes):
@@ -183,7 +192,10 @@ def _too_large(max_bytes: int) -> ArticleFormatError:
 
 
 def _prepend(start: bytes, file: BufferedIOBase) -> BufferedReader:
-    """Return a stream of bytes that were already read and the rest of a file. Pipes cannot seek back."""
+    """Return a stream that yields the bytes `start`, followed by the rest of `file`.
+
+    This puts back bytes that were already read. Seeking would not work, because the file may be a pipe.
+    """
 
     class Rejoined(RawIOBase):
         pending = start

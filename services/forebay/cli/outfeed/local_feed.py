@@ -19,7 +19,7 @@ POLL_SECONDS = 0.2
 
 @dataclass
 class LocalFeed:
-    """One run that offers files and watches the peers."""
+    """Offers article files to an outfeed of `forebay up`, and follows their delivery to its peers."""
 
     address: str
     tls: Path | None
@@ -28,15 +28,18 @@ class LocalFeed:
     """Maximum articles per second; None means no limit."""
     peers: Sequence[pb.PeerStatus] = ()
     offered: asyncio.Event = field(default_factory=asyncio.Event)
-    """Set once every article has its verdict."""
+    """Set once the outfeed has responded to every offered article."""
 
     @property
     def summary(self) -> DeliverySummary:
-        """The progress so far."""
+        """A snapshot of the offered articles' outcomes so far, at the outfeed and at each peer."""
         return DeliverySummary(self.report.source.expected, self.report, self.peers)
 
     async def run(self, display: Display, until_delivered: bool) -> None:
-        """Offer all files and display progress, until cancelled or, with `until_delivered`, until all are settled."""
+        """Offer all article files and display the progress until cancelled.
+
+        With `until_delivered`, return once no peer has articles pending.
+        """
         async with OutfeedClient.connect(self.address, self.tls) as client:
             offering = asyncio.ensure_future(self.report.follow(client.offer(self._articles())))
             try:

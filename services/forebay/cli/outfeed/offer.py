@@ -13,7 +13,7 @@ from forebay.client import OfferCounts, OfferSettings, OfferStream, Outcome, Out
 
 
 class Rejected(NamedTuple):
-    """A file whose article was rejected."""
+    """An article that the outfeed rejected, with the file that it came from and the reason."""
 
     file: str
     message_id: str
@@ -21,7 +21,7 @@ class Rejected(NamedTuple):
 
 
 class OfferReport:
-    """The verdicts on a list of article files."""
+    """The outfeed's responses to offered article files: counts by outcome, and the rejected articles."""
 
     def __init__(self, source: ArticleSource) -> None:
         self.source = source
@@ -29,7 +29,7 @@ class OfferReport:
         self.rejected: list[Rejected] = []
 
     async def follow(self, offering: OfferStream) -> None:
-        """Record all verdicts.
+        """Read the outfeed's response to each offered article, and record the counts and the rejections.
 
         Raises `ServiceError`, `ClientError`, `OSError`, or `IncompleteError` if a file cannot be split into articles.
         """
@@ -48,7 +48,7 @@ class OfferReport:
 
     def plain(self) -> dict[str, Any]:
         """Return the report as JSON-compatible data."""
-        return {**verdict_counts(self.counts), "rejections": [each._asdict() for each in self.rejected]}
+        return {**verdict_counts(self.counts), "rejections": [entry._asdict() for entry in self.rejected]}
 
 
 def verdict_counts(offer_counts: OfferCounts) -> dict[str, int]:
@@ -74,7 +74,7 @@ async def offer_articles(
     else:
         counts = verdict_counts(report.counts)
         print_table("", [f">{name.replace('_', ' ')}" for name in counts], [tuple(counts.values())])
-        for each in report.rejected:
-            echo(f"rejected: {each.file}: {each.reason}", err=True)
+        for rejected in report.rejected:
+            echo(f"rejected: {rejected.file}: {rejected.reason}", err=True)
     if report.rejected:
         raise IncompleteError(f"{len(report.rejected)} of {report.counts.offered} articles were rejected")

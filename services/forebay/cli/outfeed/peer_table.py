@@ -9,7 +9,7 @@ from forebay.cli.output import enum_name, make_table
 from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 
 COLUMNS = ("accepted", "refused", "rejected", "deferred", "expired", "dropped", "dead_lettered", "queued", "in_flight")
-"""The counters that sum to a peer's offered articles."""
+"""The names of a peer's article counters in the table. Together they add up to the articles offered to it."""
 _SHOWN = ("offered", "accepted", "refused", "rejected", "deferred")
 _STATE = pb.PeerStatus.DESCRIPTOR.fields_by_name["state"]
 _UNLIMITED_WIDTH = 10_000

@@ -16,14 +16,21 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 from forebay.util.plurals import Count
 
 STARTUP_UPDATES = 10
-"""Updates (five per second) before failures are printed: the peers in this process have only just started."""
+"""Number of initial progress updates (five per second) during which connection failures are not printed.
+
+Peers that run in this process may still be starting then. The wait ends early once the Outfeed has responded to every
+article.
+"""
 
 
 class Display(Protocol):
     """A progress display."""
 
     def show(self, summary: DeliverySummary, offered: bool) -> None:
-        """Show the current state. `offered`: every article has its verdict, and the peers' counters include it."""
+        """Show the current state.
+
+        `offered` means that the outfeed has responded to every article, and that the peers' counters include them all.
+        """
         ...
 
     def step(self, text: str) -> None:
@@ -32,7 +39,7 @@ class Display(Protocol):
 
 
 class LiveDisplay:
-    """One table on a terminal."""
+    """Shows the progress of article delivery on a terminal, as a table that is updated in place."""
 
     def __init__(self, live: Live) -> None:
         self._live = live
@@ -102,7 +109,7 @@ def display(output: Output) -> Iterator[Display]:
 
 
 def headline(summary: DeliverySummary) -> str:
-    """Summarize the verdicts in one line."""
+    """Return one line that counts the offered articles by outcome: accepted, duplicate, no peer and rejected."""
     counts = summary.report.counts
     return (
         f"articles {counts.judged} of {summary.files}: accepted {counts.accepted}, duplicate {counts.duplicate}, "

@@ -26,7 +26,7 @@ HEADERS = ("peer", "state", ">accepted/s", ">refused/s", ">rejected/s", ">accept
 
 @dataclass(frozen=True)
 class TopOptions:
-    """Options of `forebay top`."""
+    """Options of `forebay top`, `forebay outfeed top` and `forebay store top`."""
 
     names: Sequence[str]
     """Names to show; empty means all."""
@@ -39,13 +39,16 @@ class TopOptions:
 
 @dataclass(frozen=True)
 class TopRow:
-    """One peer of one outfeed."""
+    """One row of `forebay outfeed top`: the status and the article rates of one peer of an outfeed."""
 
     outfeed: str
     """Address of the service."""
     peer: pb.PeerStatus
     accepted: float
-    """Articles per second since the previous sample, like `refused` and `rejected`; 0 at first."""
+    """Articles per second that the peer has accepted since the previous status update.
+
+    It is 0 for the first update. The fields `refused` and `rejected` have the rates of refused and rejected articles.
+    """
     refused: float
     rejected: float
 
@@ -57,7 +60,10 @@ class TopRow:
 
     @property
     def accept_percentage(self) -> float | None:
-        """Acceptance percentage since the previous sample, or since startup if there were no replies."""
+        """The percentage of answered articles that the peer has accepted since the previous status update.
+
+        If the peer answered none in that interval, the percentage covers the time since the outfeed started.
+        """
         counters = self.peer.counters
         recent = self.accepted + self.refused + self.rejected
         answered = recent or counters.accepted + counters.refused + counters.rejected
@@ -65,7 +71,7 @@ class TopRow:
 
 
 class PeerSamples:
-    """The latest sample from each outfeed."""
+    """The latest peer statistics from each outfeed that `forebay outfeed top` watches."""
 
     def __init__(self) -> None:
         self.errors: dict[str, str] = {}
@@ -172,7 +178,7 @@ async def _follow(watch: TopOptions, address: str, tls: Path | None, view: "_Vie
 
 
 async def _sample(watch: TopOptions, client: OutfeedClient, address: str, view: "_View") -> None:
-    """Display samples until the stream ends, or two samples with `once`."""
+    """Display each peer status update of one outfeed until its stream ends. With `--once`, stop after two updates."""
     count = 0
     async for response in client.watch(*watch.names, interval=watch.interval):
         count += 1
@@ -182,7 +188,7 @@ async def _sample(watch: TopOptions, client: OutfeedClient, address: str, view: 
 
 
 class _View:
-    """Shows samples full-screen on a terminal, and otherwise line by line."""
+    """Displays the peer statistics of `forebay outfeed top`: full-screen on a terminal, or else line by line."""
 
     def __init__(self, watch: TopOptions, *, several: bool) -> None:
         self.samples = PeerSamples()
@@ -192,7 +198,10 @@ class _View:
         self.screen = Live(console=stdout(), auto_refresh=False, screen=True) if live else None
 
     def show(self, address: str, response: pb.WatchPeersResponse, *, last: bool) -> None:
-        """Show a sample. `last` marks the one that `once` prints."""
+        """Display one update of the status of an outfeed's peers.
+
+        `last` is True for the final update. With `--once`, the earlier updates are not printed.
+        """
         self.samples.add(address, response)
         time = response.time.ToJsonString()
         if self.screen:

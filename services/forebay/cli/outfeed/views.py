@@ -49,7 +49,7 @@ def _print_explanation(response: pb.ExplainResponse, output: Output) -> None:
         return
     outcome = enum_name(_OUTCOME, response.outcome).replace("_", " ")
     title = " ".join(filter(None, (response.message_id, "would be", outcome, response.reason)))
-    rows = [(each.peer, "yes" if each.wanted else "no", each.rule, each.detail) for each in response.peers]
+    rows = [(peer.peer, "yes" if peer.wanted else "no", peer.rule, peer.detail) for peer in response.peers]
     print_table(title, ("peer", "receives", "rule", "detail"), rows)
 
 
@@ -61,9 +61,9 @@ async def show_refusals(names: Sequence[str], address: str, tls: Path | None, ou
         print_json([message_to_dict(peer) for peer in peers])
         return
     rows = [
-        (peer.peer, f"{each.articles:,}", enum_name(_REFUSED, each.outcome).replace("_", " "), each.text)
+        (peer.peer, f"{row.articles:,}", enum_name(_REFUSED, row.outcome).replace("_", " "), row.text)
         for peer in peers
-        for each in peer.refusals
+        for row in peer.refusals
     ]
     print_table("" if rows else "no peer has refused anything", ("peer", ">articles", "outcome", "text"), rows)
 

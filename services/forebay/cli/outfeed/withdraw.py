@@ -18,15 +18,15 @@ _STATE = pb.Withdrawal.DESCRIPTOR.fields_by_name["state"]
 
 async def withdraw_articles(arguments: Sequence[str], address: str, tls: Path | None, output: Output) -> None:
     """Withdraw articles and print the results. Raises `InputError`, and withdraws none, if a message ID is invalid."""
-    message_ids = [_checked(each, "an argument") for each in arguments if each != "-"]
+    message_ids = [_checked(argument, "an argument") for argument in arguments if argument != "-"]
     if "-" in arguments:
         message_ids += parse_list(await read_input(STANDARD_INPUT, MAX_INPUT_BYTES + 1))
     async with OutfeedClient.connect(address, tls) as client:
         results = await client.withdraw(*message_ids)
     if output is Output.JSON:
-        print_json([message_to_dict(each) for each in results])
+        print_json([message_to_dict(result) for result in results])
     else:
-        rows = ((each.message_id, enum_name(_STATE, each.state), each.peers) for each in results)
+        rows = ((result.message_id, enum_name(_STATE, result.state), result.peers) for result in results)
         print_listing(("message-id", "state", ">peers"), rows)
 
 

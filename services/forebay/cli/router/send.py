@@ -33,7 +33,10 @@ from forebay.protocols.router.skal import DROP_SHUTDOWN
 CONNECT_TIMEOUT = 5.0
 """Seconds to wait for the router."""
 RECEIPT_TIMEOUT = 30.0
-"""Seconds to wait for a receipt. A router that has just started waits for an unknown recipient before it answers."""
+"""Seconds to wait for the router to report whether the message was delivered.
+
+The report can be slow, because a newly started router waits for an unknown recipient to register.
+"""
 SETTINGS = ProcessSettings(retry_timeout=CONNECT_TIMEOUT)
 
 
@@ -44,7 +47,7 @@ class SendOptions:
     recipient: str
     name: str
     body: str
-    """`-` means standard input."""
+    """The message body, or `-` to read it from standard input."""
     fields: Sequence[str]
     group: bool
     urgent: bool
@@ -128,7 +131,11 @@ async def send_message(options: SendOptions, address: str, tls: Path | None, out
 
 @asynccontextmanager
 async def _attached(address: str, name: str, tls: Path | None) -> AsyncIterator[Process]:
-    """Attach a process that detaches even after an error, so that the router reports no crash to its domain."""
+    """Connect to a router under the process name `name`, for the duration of the block.
+
+    The connection is closed gracefully even if sending fails. Otherwise the router would report to the rest of its
+    domain that this process has crashed.
+    """
     failure: Exception | None = None
     async with Process.connect(address, name, tls=tls, settings=SETTINGS) as process:
         try:
@@ -159,7 +166,10 @@ async def _send(thread: Thread, options: SendOptions, body: bytes, fields: dict[
 
 
 async def _check_broadcast(process: Process, thread: Thread, events: Sequence[Event]) -> None:
-    """Raise `DroppedError` if the router has refused the broadcast. It reports no other drop of one."""
+    """Wait until the router has processed a broadcast message, and raise `DroppedError` if it refused it.
+
+    This does not prove delivery, because a router does not report a broadcast that is lost in any other way.
+    """
     async with asyncio.timeout(RECEIPT_TIMEOUT):
         await process.synchronize(thread)
     for event in events:

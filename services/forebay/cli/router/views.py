@@ -18,7 +18,7 @@ MAX_BODY_LENGTH = 60
 
 
 async def show_threads(prefix: str, address: str, tls: Path | None, output: Output, *, routers: bool) -> None:
-    """Print the threads whose names have the prefix, after the router's status if `routers` is set."""
+    """Print the router threads whose names start with `prefix`. With `routers`, print the router's status first."""
     async with RouterClient.connect(address, tls) as client:
         found = [thread async for thread in client.threads(prefix)]
         router = await client.router() if routers else None
@@ -28,7 +28,7 @@ async def show_threads(prefix: str, address: str, tls: Path | None, output: Outp
         return
     if router:
         print_router(router)
-    rows = ((each.name, each.process, each.router, _time(each.since), " ".join(each.groups)) for each in found)
+    rows = ((row.name, row.process, row.router, _time(row.since), " ".join(row.groups)) for row in found)
     print_table("", ("thread", "process", "router", "since", "groups"), rows)
 
 
@@ -36,8 +36,8 @@ def print_router(router: pb.GetRouterResponse) -> None:
     """Print a router's counters, processes, links and routes."""
     print_table(f"Router {router.router} of domain {router.domain}", ("", ">"), router_rows(router))
     rows = (
-        (each.process, each.threads, each.waiting_octets, _time(each.since), each.transport)
-        for each in router.processes
+        (process.process, process.threads, process.waiting_octets, _time(process.since), process.transport)
+        for process in router.processes
     )
     echo()
     print_table("Processes", ("process", ">threads", ">queued bytes", "since", "transport"), rows)
@@ -46,7 +46,7 @@ def print_router(router: pb.GetRouterResponse) -> None:
         print_table("Links", ("router", "domain", "link", "state", ">queued bytes"), map(link_row, router.links))
     if router.routes:
         echo()
-        routes = ((each.domain, each.cost, " ".join(each.path)) for each in router.routes)
+        routes = ((route.domain, route.cost, " ".join(route.path)) for route in router.routes)
         print_table("Routes to other domains", ("domain", ">cost", "path"), routes)
     echo()
 
@@ -63,7 +63,7 @@ def router_rows(router: pb.GetRouterResponse) -> list[tuple[str, object]]:
 
 
 def link_row(link: pb.LinkStatus) -> tuple[object, ...]:
-    """Return a link as a table row."""
+    """Return a table row that describes a router's link to another router."""
     state = "up" if link.up else "suspended" if link.suspended else f"down: {link.problem}"
     return (link.router, link.domain, link.name, state, link.waiting_octets)
 
@@ -100,12 +100,12 @@ async def _clear(client: RouterClient, alarms: Sequence[str]) -> None:
 
 
 def alarm_row(alarm: pb.Alarm) -> tuple[str, ...]:
-    """Return an alarm as a table row."""
+    """Return a table row for a router alarm: its time, severity, name, origin and comment."""
     return (_time(alarm.time), enum_name(_SEVERITY, alarm.severity), alarm.name, alarm.origin, alarm.comment)
 
 
 async def trace_messages(target: str, limit: int | None, address: str, tls: Path | None, output: Output) -> None:
-    """Print traced messages until `limit` is reached or the command is interrupted."""
+    """Print the messages that pass through a router, until `limit` were printed or the user interrupts."""
     shown = 0
     async with RouterClient.connect(address, tls) as client:
         async for response in client.trace(target):

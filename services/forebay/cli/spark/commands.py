@@ -14,7 +14,7 @@ from forebay.util.spark_options import CONF
 
 group = typer.Typer(no_args_is_help=True)
 ShortOutputOption = Annotated[Output, typer.Option("-o", help="Output format.")]
-"""For the commands whose `--output` is a location."""
+"""The output format option, as `-o` only, for the commands in which `--output` is a location."""
 
 
 class SpillService(StrEnum):
@@ -53,7 +53,8 @@ def spark() -> None:
 def archive(job: list[str], output: ShortOutputOption = Output.TABLE) -> None:
     """Move the messages of queues to a Delta Lake table or to Parquet exactly once, and merge small files.
 
-    The queues stay reserved for the archive between runs, until `forebay store release`.
+    The archive job claims exclusive use of the queues, and keeps that claim between its runs. Use `forebay store
+    release` to end the claim.
     """
     _run(job, output)
 
@@ -61,9 +62,10 @@ def archive(job: list[str], output: ShortOutputOption = Output.TABLE) -> None:
 @group.command(epilog="Example: `forebay spark preview --store 127.0.0.1:7672 --queue orders`")
 @runs_job("preview", common=())
 def preview(job: list[str], output: OutputOption = Output.TABLE) -> None:
-    """Propose or try a schema for the bodies in a queue or table, and show the rows and the values that do not fit.
+    """Propose or test a table schema for the message bodies in a queue or an archive table.
 
-    It reads a queue's first messages, or rows of all ages in a table. Nothing is claimed, removed or written.
+    It shows sample rows, and the values that do not fit the schema. The sample is the first messages of a queue, or a
+    mix of old and new rows of a table. The command does not reserve the queue, and removes or writes nothing.
     """
     from forebay.cli.spark.preview import print_preview
 
@@ -73,7 +75,7 @@ def preview(job: list[str], output: OutputOption = Output.TABLE) -> None:
 @group.command(epilog="Example: `forebay spark backfill --output lake --column region`")
 @runs_job("backfill")
 def backfill(job: list[str], output: ShortOutputOption = Output.TABLE) -> None:
-    """Fill new or corrected columns of a table's earlier rows from their stored bodies.
+    """Fill new or corrected columns in the existing rows of an archive table, from the stored message bodies.
 
     `--schema` adds columns to the table's schema, or corrects or widens existing columns. The archive can keep running.
     """
@@ -156,7 +158,10 @@ def compact(
 @group.command(epilog="Example: `forebay spark outcomes --outcomes .forebay/outfeed/default.hub/outcomes --to parquet`")
 @runs_job("compact-outcomes")
 def outcomes(job: list[str], output: OutputOption = Output.TABLE) -> None:
-    """Convert an outcome log to sorted, deduplicated Parquet by day and peer, then delete the converted files."""
+    """Convert an Outfeed's log of article outcomes to Parquet, then delete the converted log files.
+
+    The Parquet data is sorted, deduplicated, and divided by day and peer.
+    """
     _run(job, output)
 
 

@@ -8,7 +8,7 @@ from forebay.cli.terminal import echo
 
 
 def print_gaps(result: Mapping[str, Any]) -> None:
-    """Print one row for each recorded gap."""
+    """Print one table row for each gap (a range of missing messages) that is recorded for an archive."""
     if result["recorded"]:
         headers = ("store", "queue", "found", ">messages", "positions", "cleared")
         print_table("", headers, map(_row, result["recorded"]))

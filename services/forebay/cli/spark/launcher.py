@@ -81,7 +81,10 @@ def parse_result_line(line: str) -> dict[str, Any]:
 
 
 def table_rows(figures: Mapping[str, Any]) -> Iterator[tuple[str, object]]:
-    """Yield one row per statistic, and one per reason for nested counts."""
+    """Yield a (name, value) table row for each statistic of a Spark job.
+
+    A statistic that is broken down by reason gets one row per reason.
+    """
     for name, value in figures.items():
         if isinstance(value, Mapping):
             yield from ((f"{name}: {reason}", count) for reason, count in value.items())

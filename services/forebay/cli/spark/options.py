@@ -1,4 +1,7 @@
-"""Gives a command the declared options of a Spark job, and passes their values on."""
+"""Turns a Spark job's option definitions into options of a `forebay spark` command.
+
+The values that the user gives become the job's command line.
+"""
 
 import inspect
 from collections.abc import Callable, Mapping, Sequence
@@ -14,12 +17,15 @@ from forebay.util.spark_options import COMMON_OPTIONS, JOB_OPTIONS, Kind, Option
 
 Command = Callable[..., None]
 _TYPES: dict[Kind, type] = {Kind.FLAG: bool, Kind.INTEGER: int, Kind.COUNT: int, Kind.RATE: float}
-"""The job parses all other values."""
+"""The Python types of the option kinds that Typer parses. Other values are passed to the job as text."""
 
 
 def runs_job(job: str, common: Sequence[Option] = COMMON_OPTIONS) -> Callable[[Command], Command]:
-    """Add a job's options to a command, before its last parameter. The first gets the job's arguments instead."""
-    options = {f"job_{each.name}": each for each in (*JOB_OPTIONS[job], *common) if not each.is_job_only}
+    """Return a decorator that adds a Spark job's options to a command, before the command's last parameter.
+
+    The command receives the job's command line as its first parameter.
+    """
+    options = {f"job_{opt.name}": opt for opt in (*JOB_OPTIONS[job], *common) if not opt.is_job_only}
 
     def decorate(command: Command) -> Command:
         @wraps(command)
@@ -28,11 +34,11 @@ def runs_job(job: str, common: Sequence[Option] = COMMON_OPTIONS) -> Callable[[C
             command([job, *_arguments(given)], **values)
 
         _, *own, last = (
-            each.replace(kind=each.KEYWORD_ONLY) for each in inspect.signature(command).parameters.values()
+            param.replace(kind=param.KEYWORD_ONLY) for param in inspect.signature(command).parameters.values()
         )
         parameters = [*own, *(_parameter(name, option) for name, option in options.items()), last]
         run.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]
-        run.__annotations__ = {each.name: each.annotation for each in parameters}
+        run.__annotations__ = {param.name: param.annotation for param in parameters}
         return run
 
     return decorate

@@ -15,7 +15,11 @@ MAX_CELL_LENGTH = 60
 
 
 def print_preview(result: Mapping[str, Any]) -> None:
-    """Print the schema as an option to copy, the first rows, what was left out, and the first misfits."""
+    """Print the result of `forebay spark preview`.
+
+    The output has the schema as a `--schema` option that the user can copy, the first rows, the data that the schema
+    omits, and the message bodies that do not fit the schema.
+    """
     if "tableSchema" in result:
         echo(f"Version {result['tableSchemaVersion']} of the table's schema: {result['tableSchema']}\n")
     echo(f"--schema {shlex.quote(result['schema'])}\n")
@@ -31,7 +35,7 @@ def print_preview(result: Mapping[str, Any]) -> None:
     _print_omissions(result)
     echo(f"\nMisfits: {result['bodyErrors']} of {result['sampled']} sampled messages")
     if result["misfits"]:
-        print_table("", ("body_error", "body"), ((each["error"], each["body"]) for each in result["misfits"]))
+        print_table("", ("body_error", "body"), ((misfit["error"], misfit["body"]) for misfit in result["misfits"]))
 
 
 def _print_omissions(result: Mapping[str, Any]) -> None:

@@ -10,7 +10,10 @@ from forebay.util.stored_bytes import AFTER, BEFORE, stored_bytes_by_backlog, to
 
 
 def print_compaction(result: Mapping[str, Any]) -> None:
-    """Print a run's statistics, and then what it has gained. The job has already printed its failures."""
+    """Print the statistics of a compaction job, and the backlogs' sizes in Redis before and after it.
+
+    The job has already printed its failures.
+    """
     figures = {name: value for name, value in result.items() if not name.startswith((BEFORE, AFTER, "failures"))}
     print_table("", ("statistic", ">value"), table_rows(figures))
     print_stored_bytes(result)

@@ -55,7 +55,7 @@ def tls_proxy(
     port: Annotated[int, typer.Argument(metavar="PORT", help="Port on which to accept TLS.")],
     server_port: Annotated[int, typer.Argument(metavar="SERVER_PORT", help="Port of the server on 127.0.0.1.")],
 ) -> None:
-    """Terminate TLS in the pod of a managed Spill."""
+    """Run a proxy that accepts TLS connections for the Valkey server in the pod of a managed Spill."""
     from forebay.cli.async_runner import run_loop
     from forebay.cli.spill.tls_proxy import serve_tls
     from forebay.runtime import configure_logs

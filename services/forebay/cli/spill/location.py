@@ -16,7 +16,10 @@ from forebay.runtime.errors import FieldError
 from forebay.spill.resource import resolve_url
 
 Arguments = Sequence[str]
-"""Spark job arguments. They are valid only inside the context that yields them."""
+"""The command-line arguments that tell a Spark job where to find the backlogs in Redis.
+
+A context manager yields them, and they are valid only until it exits.
+"""
 
 
 def check_url_file(path: Path | None) -> None:
@@ -28,7 +31,10 @@ def check_url_file(path: Path | None) -> None:
 def location_from_options(
     uid: str, url: str, url_file: Path | None, service: str = "outfeed"
 ) -> AbstractContextManager[Arguments]:
-    """Return the arguments for an explicit UID and URL. Raises `InputError` if either is missing."""
+    """Return a context manager that yields the Spark job arguments for finding a service's backlogs in Redis.
+
+    The service's UID and the Redis URL come from command-line options. Raises `InputError` if either is missing.
+    """
     if not uid or bool(url) is (url_file is not None):
         raise InputError("specify the backlogs with manifests (-f), or with --uid and either --url or --url-file")
     check_url_file(url_file)
@@ -38,9 +44,10 @@ def location_from_options(
 
 @contextmanager
 def location_from_manifests(files: Sequence[Path], data: Path, name: str, redis: str) -> Iterator[Arguments]:
-    """Yield the arguments for services of one Spill that run, or ran, with the data directory `data`.
+    """Yield the Spark job arguments that identify a Spill's Redis server and the services to compact.
 
-    For `name`, see `select_spill`. Raises `InputError`, `ApiError` or `OSError`.
+    The services' UIDs come from the manifests or from the data directory `data`. For `name`, see `select_spill`. Raises
+    `InputError`, `ApiError` or `OSError`.
     """
     manifests = read_files(files)
     spill, services = select_spill(manifests, name)

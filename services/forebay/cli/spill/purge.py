@@ -17,7 +17,7 @@ from forebay.spill.redis.address import with_options
 from forebay.util.plurals import Count
 
 PROGRESS_INTERVAL = 100
-"""Owners deleted between progress messages."""
+"""Number of Redis backlogs that are deleted between two progress messages."""
 
 
 def read_url(url: str, file: Path | None, options: str = "") -> Secret:

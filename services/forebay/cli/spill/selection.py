@@ -13,18 +13,23 @@ SpillUser = Outfeed | Announcer | Router | ConduitNode
 
 
 class SpillSelection(NamedTuple):
-    """A Spill, and at least one of the services that use it."""
+    """The target of a compaction: one Spill, and one or more of the services that keep backlogs in it."""
 
     spill: Spill
     services: Sequence[SpillUser]
 
 
 def select_spill(manifests: Manifests, name: str) -> SpillSelection:
-    """Return the service that `name` names, or all that can have backlogs in the Spill of that name.
+    """Return the Spill (a Redis server) and the services whose backlogs in it are to be compacted.
 
-    A name may begin with `NAMESPACE/` or `KIND/NAMESPACE/`. Without a name, there must be only one Spill with
-    backlogs, or only one with those of Outfeeds. Where the choice is ambiguous, Outfeeds take precedence, because the
-    command once knew no other service. Raises `InputError`.
+    If `name` is a service, only that service is selected. If it is a Spill, all services that can have backlogs in it
+    are selected. The name may begin with `NAMESPACE/` or `KIND/NAMESPACE/`. If it matches several resources, an Outfeed
+    is preferred.
+
+    If `name` is empty, the only Spill with backlogs is selected, or else the only Spill that Outfeeds use. Outfeeds are
+    preferred for compatibility with releases in which the command supported no other service.
+
+    Raises `InputError` if nothing matches or the choice is still ambiguous.
     """
     choices = _choices(manifests)
     if not choices:
@@ -34,7 +39,7 @@ def select_spill(manifests: Manifests, name: str) -> SpillSelection:
         preferred = [key for key in found if key.startswith("Outfeed/")]
     else:
         found = [key for key in choices if key.startswith("Spill/")]
-        preferred = [key for key in found if any(isinstance(each, Outfeed) for each in choices[key].services)]
+        preferred = [key for key in found if any(isinstance(user, Outfeed) for user in choices[key].services)]
     if len(preferred or found) == 1:
         return choices[(preferred or found)[0]]
     remedy = f"Set --name to one of: {', '.join(found or choices)}."
@@ -44,14 +49,17 @@ def select_spill(manifests: Manifests, name: str) -> SpillSelection:
 
 
 def _choices(manifests: Manifests) -> dict[str, SpillSelection]:
-    """Return all possible selections by `Kind/namespace/name`."""
-    users = [each for each in manifests.resources if isinstance(each, SpillUser)]
+    """Return everything that `--name` can select for compaction, keyed by `Kind/namespace/name`.
+
+    Each value is a Spill with either one of its services, or all of its services that can have backlogs.
+    """
+    users = [resource for resource in manifests.resources if isinstance(resource, SpillUser)]
     fed = {("Outfeed", peer.metadata.namespace, peer.spec.outfeed_ref.name) for peer in manifests.of(Peerfeed)}
     choices = {}
     for spill in manifests.of(Spill):
-        services = [each for each in users if is_used(spill, each)]
-        # An Outfeed without peers has only detached backlogs, which a limit must not reach unless it is named.
-        if active := [each for each in services if not isinstance(each, Outfeed) or each.identity in fed]:
+        services = [user for user in users if is_used(spill, user)]
+        # An Outfeed without peers has only detached backlogs. Limits apply to those only if the user names the Outfeed.
+        if active := [user for user in services if not isinstance(user, Outfeed) or user.identity in fed]:
             choices[resource_key(spill)] = SpillSelection(spill, active)
-        choices |= {resource_key(each): SpillSelection(spill, [each]) for each in services}
+        choices |= {resource_key(user): SpillSelection(spill, [user]) for user in services}
     return choices

@@ -1,4 +1,4 @@
-"""Runs the TLS container of a managed Spill."""
+"""Runs the sidecar container that terminates TLS for a managed Spill, a Valkey server that the operator runs."""
 
 import asyncio
 import signal
@@ -9,7 +9,7 @@ from forebay.runtime.security.certificates import CertificateDirectory
 
 
 async def serve_tls(directory: Path, port: int, server_port: int) -> None:
-    """Serve until SIGTERM, which the server gets at the same time."""
+    """Run the TLS proxy until SIGTERM. The Valkey server in the same pod receives that signal at the same time."""
     stopped = asyncio.Event()
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopped.set)
     proxy = TlsProxy(CertificateDirectory(directory), server_port)

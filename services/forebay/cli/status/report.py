@@ -25,12 +25,12 @@ DEFAULT_ADDRESSES = {
     "FOREBAY_CONDUIT": options.DEFAULT_CONDUIT,
     "FOREBAY_SHOVEL": options.DEFAULT_SHOVEL,
 }
-"""By the environment variable that replaces each."""
+"""Maps each environment variable that sets a service's address to the default address of that service."""
 
 
 @dataclass
 class ServiceStatus:
-    """One row of the report."""
+    """The state and problems of one service, as one row of `forebay status`."""
 
     service: str
     address: str
@@ -95,27 +95,34 @@ async def _ask(name: str, address: str, tls: Path | None) -> ServiceStatus:
 
 
 def summarize(name: str, address: str, status: pb.GetStatusResponse) -> ServiceStatus:
-    """Return the row of a service that has answered. Without a `name`, the service's own is used."""
-    problems = [describe(each) for each in status.degradations]
+    """Convert a service's status response to a row of `forebay status`.
+
+    If `name` is empty, the row has the name that the service itself reports.
+    """
+    problems = [describe(problem) for problem in status.degradations]
     problems += [
         f"{result.kind} {result.name} was not applied: {violation.field}: {violation.description}"
         for result in status.resources
         for violation in result.violations
     ]
     state = state_of(status)
-    warnings = [describe(each) for each in status.warnings]
-    warnings += [f"{each.kind} {each.name}: {text}" for each in status.resources for text in each.warnings]
+    warnings = [describe(warning) for warning in status.warnings]
+    warnings += [f"{item.kind} {item.name}: {text}" for item in status.resources for text in item.warnings]
     return ServiceStatus(name or _own_name(status), address, state, status.version, problems, warnings)
 
 
 def describe(problem: pb.Degradation) -> str:
-    """Return the message of a degradation or warning, after the resource that it concerns."""
+    """Format a problem that a service reports as `KIND NAME: message`, naming the affected resource."""
     return f"{problem.kind} {problem.name}: {problem.message}".lstrip(" :")
 
 
 def _own_name(status: pb.GetStatusResponse) -> str:
-    """Return the kind and, if it is certain, the name. Services of one process report each other's resources too."""
-    own = [f"{each.kind} {each.name}" for each in status.resources if each.kind.lower() == status.service.lower()]
+    """Return a service's kind and name from the resource list in its status response.
+
+    Services that share a process also list each other's resources. If the name is therefore ambiguous, only the kind is
+    returned.
+    """
+    own = [f"{item.kind} {item.name}" for item in status.resources if item.kind.lower() == status.service.lower()]
     return own[0] if len(own) == 1 else status.service
 
 

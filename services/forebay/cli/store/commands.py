@@ -187,8 +187,9 @@ def consume(
 ) -> None:
     """Print messages from a queue as they arrive, one body per line, until Ctrl-C.
 
-    Each message is acknowledged after it is printed. With --then requeue, messages are held and requeued on exit, so at
-    most --prefetch are printed. With --output json, each line is an object with headers and dead-letter history.
+    By default, each message is acknowledged after it is printed. With --then requeue, messages are held and requeued on
+    exit, so at most --prefetch are printed. With --output json, each line is an object with headers and dead-letter
+    history.
     """
     from forebay.cli.store.consume import ConsumeLimits, consume_messages
 
@@ -286,10 +287,10 @@ def resend(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """Resend the dead letters in amq.set-aside, each to the current dead-letter target of its original queue.
+    """Resend the dead letters in amq.set-aside, the queue that keeps dead letters which could not be routed.
 
-    A dead letter that some targets have already received goes only to the other targets. A dead letter that no target
-    takes stays set aside.
+    Each one is sent to the current dead-letter target of its original queue. If it has several targets and some have
+    already received it, it goes only to the remaining ones. If no target accepts it, it stays where it is.
     """
     from forebay.cli.store.views import resend_letters
 
@@ -316,7 +317,10 @@ def release(
     tls: TlsOption = None,
     output: OutputOption = Output.TABLE,
 ) -> None:
-    """End the claim of a Spark query or archive on a queue, and print its owner. The messages remain."""
+    """End the exclusive claim that a Spark query or archive job has on a queue, and print who had the claim.
+
+    The queue's messages are kept.
+    """
     from forebay.cli.store.views import release_queue
 
     _run(release_queue(queue, address, tls, output))
@@ -490,7 +494,8 @@ def delete_queue(
 ) -> None:
     """Delete a queue that a client has declared, with its bindings.
 
-    The Store keeps an undo copy of a durable queue's messages while it has space; see `forebay detached`.
+    The Store keeps a durable queue's messages for a while, if it has disk space, so that you can undo the deletion. See
+    `forebay detached`.
     """
     from forebay.cli.store import repairs
 
@@ -568,7 +573,7 @@ def close_connection(
 def status(
     address: StoreAddressOption = DEFAULT_STORE, tls: TlsOption = None, output: OutputOption = Output.TABLE
 ) -> None:
-    """Show the store's alarms, losses, disk and memory usage, replicas, and the use and limits of each virtual host."""
+    """Show the store's alarms, lost data, disk and memory usage, replicas, and each virtual host's usage and limits."""
     from forebay.cli.store.views import show_store
 
     _run(show_store(address, tls, output))

@@ -29,7 +29,7 @@ _SETTLE: dict[SettleAction, Callable[[Delivery], None]] = {
 
 @dataclass(frozen=True)
 class ConsumeLimits:
-    """Stop conditions and prefetch count."""
+    """The options of `forebay store consume` that say when to stop, and how many messages to prefetch."""
 
     count: int | None = None
     """Stop after this many messages; None for no limit."""
@@ -38,7 +38,10 @@ class ConsumeLimits:
     prefetch: int = 256
 
     def capped_at_prefetch(self) -> "ConsumeLimits":
-        """Return the limits for a consumer that never settles, and so receives at most `prefetch` messages."""
+        """Return a copy whose message count is at most `prefetch`.
+
+        A consumer that acknowledges nothing would never receive more messages than that.
+        """
         return replace(self, count=min(self.count or self.prefetch, self.prefetch))
 
 

@@ -1,4 +1,4 @@
-"""The login and virtual host that apply to every `forebay store` command."""
+"""Creates Store clients with the login and virtual host that the user chose for `forebay store`."""
 
 import os
 from collections.abc import Iterator, Mapping
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from forebay.client.store.client import Store
 
 PROBE_SECONDS = 10.0
-"""Time for a Store to say whether it needs a login."""
+"""Seconds to wait for a Store's answer to the call that tests whether it needs a login."""
 
 UsernameOption = Annotated[
     str,
@@ -34,7 +34,10 @@ _options: ContextVar[Mapping[str, str] | None] = ContextVar("options", default=N
 
 @contextmanager
 def logged_in(username: str, virtual_host: str) -> Iterator[None]:
-    """Apply both to `connect`. The password is in the environment, since a command line is public."""
+    """Make `connect` use this user name and virtual host during the block.
+
+    The password comes from the environment, because other users can see a command line.
+    """
     options = {"virtual_host": virtual_host}
     if username:
         if not (password := _variable(PASSWORD)):
@@ -48,7 +51,7 @@ def logged_in(username: str, virtual_host: str) -> Iterator[None]:
 
 
 def chosen_host(address: str) -> str:
-    """Return the virtual host of names that state none."""
+    """Return the virtual host that applies to names without a `HOST::` prefix."""
     from forebay.client.urls import parse_destination
 
     option = (_options.get() or {}).get("virtual_host")
@@ -56,14 +59,21 @@ def chosen_host(address: str) -> str:
 
 
 def connect(address: str, tls: Path | None, **options: Any) -> "Store":
-    """Create a client like `Store.connect`."""
+    """Create a Store client with the login and virtual host from the command line or the environment.
+
+    The arguments are those of `Store.connect`.
+    """
     from forebay.client.store.client import Store
 
     return Store.connect(address, tls, **options | _login_from_environment(address, tls) | dict(_options.get() or {}))
 
 
 def _login_from_environment(address: str, tls: Path | None) -> dict[str, str]:
-    """Return the login of a command that has neither another login nor a certificate, if it needs one."""
+    """Return the user name and password from the environment variables, if the command should log in with them.
+
+    The result is empty if the command has other credentials, or if the Store needs no login. If `address` has a user
+    name but no password, only the password is returned.
+    """
     from forebay.client.urls import parse_destination, without_login
     from forebay.runtime.security.certificates import CHAIN
 
@@ -78,7 +88,11 @@ def _login_from_environment(address: str, tls: Path | None) -> dict[str, str]:
 
 
 def _is_trusted(address: str) -> bool:
-    """Return whether a Store without TLS needs no login. The variables may be meant for another program then."""
+    """Return whether the Store at `address` accepts calls without TLS and without a login.
+
+    If it does, the command ignores the user name and password in the environment, because they may have been set for
+    another program.
+    """
     import grpc
 
     from forebay.client.channels import parse_target
@@ -96,7 +110,8 @@ def _is_trusted(address: str) -> bool:
             stub.GetStore(store_pb2.GetStoreRequest(), timeout=PROBE_SECONDS)
         except grpc.RpcError as error:
             if error.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED):
-                return parse_address(target.removeprefix("dns:///")).is_loopback  # the default of a broker
+                # By default, a Store trusts loopback clients.
+                return parse_address(target.removeprefix("dns:///")).is_loopback
             return error.code() not in (grpc.StatusCode.UNAUTHENTICATED, grpc.StatusCode.PERMISSION_DENIED)
     return True
 

@@ -37,7 +37,7 @@ def plain_delivery(delivery: pb.Delivery) -> dict[str, Any]:
 
 
 def _plain_properties(message: pb.Message) -> dict[str, Any]:
-    """Return the optional properties that a message has."""
+    """Return the optional properties that are set on a message, such as its exchange, as JSON-compatible values."""
     found: dict[str, Any] = {name: value for name in _TEXT_PROPERTIES if (value := getattr(message, name))}
     if message.HasField("exchange"):
         found["exchange"] = message.exchange
@@ -97,7 +97,10 @@ def body_preview(body: bytes) -> str:
 
 
 def unabridged_table(deliveries: Sequence[pb.Delivery]) -> Iterator[str]:
-    """Yield the lines of a table with whole bodies, whatever the terminal's width: the store no longer has them."""
+    """Yield the lines of a table with whole bodies, whatever the terminal's width.
+
+    Nothing is shortened, because the messages have already been removed from the Store.
+    """
     rows = [[column.removeprefix(">") for column in COLUMNS]]
     for delivery in deliveries:
         cells = [str(cell).encode() for cell in delivery_row(delivery)[:-1]]

@@ -13,9 +13,10 @@ LINE_SECONDS = 5.0
 
 @asynccontextmanager
 async def showing_progress(describe: Callable[[], str], *, typing: bool = False) -> AsyncIterator[None]:
-    """Show `describe()` when it changes: in place on a terminal, otherwise as an occasional line.
+    """During the block, show the text that `describe` returns on standard error when that text changes.
 
-    If the user is `typing` the input, nothing is shown on the terminal.
+    A terminal gets one line that is updated in place, and other output gets an occasional new line. `typing` means that
+    the user is typing the input, and then nothing is shown on a terminal.
     """
     terminal = sys.stderr.isatty()
 

@@ -13,7 +13,7 @@ TIMEOUT = 60.0
 
 
 async def promote(accept_data_loss: bool, address: str, tls: Path | None, output: Output) -> None:
-    """Print what promoting the pod at an address may lose, and promote it if that is accepted."""
+    """Print the risks of making the Store pod at `address` the primary, and promote it if `accept_data_loss` is set."""
     channel = open_channel(address, tls)
     try:
         with service_errors():

@@ -69,10 +69,10 @@ class MessageTemplate:
 
 @dataclass(frozen=True)
 class PublisherIdentity:
-    """The publisher name and first sequence number, for deduplication."""
+    """The publisher name and first sequence number by which the Store recognizes duplicate messages."""
 
     publisher: str = ""
-    """Empty for a random name."""
+    """The publisher's name, or an empty string for a random name."""
     first: int = 1
 
 
@@ -91,7 +91,7 @@ def _header(text: str) -> tuple[str, str]:
 async def read_bodies(
     bodies: Sequence[str], paths: Sequence[Path], lines: bool, remedy: str = BODY_REMEDY
 ) -> AsyncIterator[bytes]:
-    """Yield the bodies of `read_batches` one by one."""
+    """Yield each message body to publish: first the literal `bodies`, then one per file or per line of a file."""
     async for batch in read_batches(bodies, paths, lines, remedy):
         for body in batch:
             yield body
@@ -118,7 +118,10 @@ async def read_batches(
 
 
 def _line_batches(path: Path) -> Iterator[list[bytes]]:
-    """Yield the complete lines of each read, without line endings, so that none waits for later input."""
+    """Read a file or pipe, and yield its lines in batches, without line endings.
+
+    Each batch has the lines that one read has completed, so that no line waits for later input.
+    """
     rest = bytearray()
     with open_input(path) as file:
         for data in as_utf8(iter(partial(file.read1, READ_BYTES), b""), path):
@@ -173,7 +176,10 @@ async def publish_messages(
 
 
 async def _routing_remedy(store: Store, template: MessageTemplate) -> str:
-    """Return what to do about an unrouted message, whose routing key may be meant as the name of a queue."""
+    """Return advice for the user about a published message that was routed to no queue.
+
+    If a queue is named like the routing key, the advice says how to publish directly to that queue.
+    """
     host, exchange = split(template.exchange or "")
     queue = qualify(host, template.address)
     listing = "`forebay store bindings` lists what the queues receive."
@@ -193,7 +199,7 @@ async def _send_all(publisher: Publisher, template: MessageTemplate, batches: As
         async for batch in batches:
             await publisher.send([template.build(body) for body in batch])
     except (InputError, OSError):
-        # The counts should cover all that was read before.
+        # Wait for the messages that were read before the error, so that the counts include them.
         await publisher.settled(publisher.next_number - 1)
         raise
 

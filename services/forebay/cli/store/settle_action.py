@@ -4,7 +4,7 @@ from enum import StrEnum
 
 
 class SettleAction(StrEnum):
-    """The way to settle a printed message."""
+    """What `forebay store consume` does with a message after printing it: acknowledge, reject or requeue it."""
 
     ACK = "ack"
     REJECT = "reject"

@@ -22,7 +22,10 @@ M = TypeVar("M", bound=Message)
 
 
 async def declare_queue(name: str, patterns: Sequence[str], address: str, tls: Path | None, output: Output) -> None:
-    """Declare a durable queue, and bind it to the patterns or, like a StoreQueue, to its name."""
+    """Declare a durable queue, and bind it to the exchange amq.topic with each of the routing key `patterns`.
+
+    Without patterns, the queue's own name is used as the routing key.
+    """
     for pattern in patterns:
         converted = swap_separators(pattern).replace("+", "*")
         if "/" in pattern and {"+", "#"}.intersection(pattern.split("/")):
@@ -92,7 +95,7 @@ async def end_session(client_id: str, user: str, address: str, tls: Path | None,
 
 
 class SessionSelection(NamedTuple):
-    """The arguments that select offline MQTT sessions."""
+    """The command-line arguments that select offline MQTT sessions by client ID pattern, time offline and user."""
 
     pattern: str
     offline_for: float | None
@@ -132,7 +135,7 @@ async def _show(
 
 @contextmanager
 def explaining_unimplemented() -> Iterator[None]:
-    """Explain the error of a service that lacks a call."""
+    """Turn a gRPC UNIMPLEMENTED error in the block into an `IncompleteError` that advises upgrading the Store."""
     try:
         yield
     except UnimplementedError as error:

@@ -68,7 +68,10 @@ def _print_problems(queue: pb.QueueStatus) -> None:
 
 
 def queue_row(queue: QueueStatus) -> tuple[object, ...]:
-    """Return the first cells of a queue's row. Scripts read them by position, so new columns go last."""
+    """Return the leading columns of a queue's row in `forebay store queues`: its name, state and statistics.
+
+    Users' scripts read these columns by position, so any new column must be added at the end of the row.
+    """
     gauges = (getattr(queue, name) for name in _GAUGES)
     counts = (getattr(queue.counters, name) for name in _COUNTS)
     state = "stalled" if queue.stall else enum_name(_STATE, queue.state)
@@ -87,17 +90,19 @@ async def show_queue(name: str, address: str, tls: Path | None, output: Output) 
         columns = ("consumer", "peer", ">unacked", ">prefetch", ">credit", ">priority", "active", "exclusive")
         echo()
         print_table("Consumers", columns, map(consumer_row, queue.consumers))
-    for each in queue.consumers:
-        if each.lacks_credit:
-            echo_line(f"{each.name or each.peer} waits for credit: grant more, or set start.auto_credit")
+    for consumer in queue.consumers:
+        if consumer.lacks_credit:
+            echo_line(f"{consumer.name or consumer.peer} waits for credit: grant more, or set start.auto_credit")
     if queue.blocked_keys:
-        headings = [each.lower() for each in BLOCKED_KEY_COLUMNS]
+        headings = [column.lower() for column in BLOCKED_KEY_COLUMNS]
         echo()
         print_table("Blocked ordering keys", headings, map(blocked_key_row, queue.blocked_keys))
     if settings := queue.status.settings:
         echo()
         print_table(
-            "Settings", ("setting", "value", "source"), ((each.name, each.value, each.source) for each in settings)
+            "Settings",
+            ("setting", "value", "source"),
+            ((setting.name, setting.value, setting.source) for setting in settings),
         )
     echo()
     names = [field.name for field in pb.QueueInsides.DESCRIPTOR.fields]
@@ -146,7 +151,7 @@ async def show_store(address: str, tls: Path | None, output: Output) -> None:
     print_table("", ("", ">"), ((name.replace("_", " "), getattr(status, name)) for name in names))
     if status.members:
         echo_line(f"primary: {status.members[0]}; in-sync replicas: {', '.join(status.members)}")
-    compared = {each.mirror: _comparison_text(each) for each in status.comparisons}
+    compared = {result.mirror: _comparison_text(result) for result in status.comparisons}
     for mirror, text in (dict.fromkeys(status.members[1:], "none yet") | compared).items():
         state = "" if mirror in status.members else " (not in sync now)"
         echo_line(f"last comparison of {mirror}{state}: {text}")
@@ -206,7 +211,10 @@ async def purge_queue(queue: str, address: str, tls: Path | None, output: Output
 
 
 async def resend_letters(queue: str, source: str, address: str, tls: Path | None, output: Output) -> None:
-    """Resend dead letters that were set aside, and print how many have left and how many remain."""
+    """Retry the dead letters that the Store keeps in `queue` because it could not route them earlier.
+
+    Prints how many were resent and how many remain.
+    """
     async with connect(address, tls) as store:
         resent = await store.resend(queue, source=source)
         remaining = (await store.queue(queue)).status.ready
@@ -217,7 +225,7 @@ async def resend_letters(queue: str, source: str, address: str, tls: Path | None
 
 
 async def release_queue(queue: str, address: str, tls: Path | None, output: Output) -> None:
-    """End the claim on a queue and print its former owner."""
+    """End the exclusive claim that a reader, such as a Spark archive job, has on a queue, and print who had it."""
     async with connect(address, tls) as store:
         owner = await store.release(queue)
     if output is Output.JSON:

@@ -1,4 +1,4 @@
-"""Implements `forebay top`: finds the running services, and shows their samples."""
+"""Implements `forebay top`: finds the running services, polls their statistics, and displays them."""
 
 import asyncio
 import sys
@@ -23,24 +23,27 @@ REMEDY = f"Use --data or --address to find the services. {START_SERVICES}"
 async def show_top(
     options: TopOptions, addresses: Sequence[str], tls: Path | None, recorded: Mapping[str, str]
 ) -> None:
-    """Show the services at `addresses`, or else at the `recorded` or default ones, until interrupted.
+    """Show live statistics of the services at `addresses`, until interrupted.
 
-    Raises `UnreachableError` unless one answers or, with `once`, all do.
+    If `addresses` is empty, use the addresses in `recorded`, which are those of the services that `forebay up` has
+    started. If that is empty too, use the default addresses.
+
+    Raises `UnreachableError` if no service answers or, with `options.once`, if any service does not answer.
     """
     expected = addresses or recorded
     async with AsyncExitStack() as stack:
         samplers = [
-            await stack.enter_async_context(Sampler(each, tls, recorded.get(each, "")))
-            for each in expected or default_addresses()
+            await stack.enter_async_context(Sampler(address, tls, recorded.get(address, "")))
+            for address in expected or default_addresses()
         ]
         await _sample(samplers)
         if not expected:
-            samplers = [each for each in samplers if each.items or not is_refused(each.problems[0])]
-        if not any(each.items for each in samplers):
+            samplers = [sampler for sampler in samplers if sampler.items or not is_refused(sampler.problems[0])]
+        if not any(sampler.items for sampler in samplers):
             raise _unreachable(samplers)
         is_plain_table = options.output is Output.TABLE and not options.names
-        if all(each.kind == "Outfeed" for each in samplers) and (addresses or is_plain_table):
-            await watch_peers(options, [each.address for each in samplers], tls)
+        if all(sampler.kind == "Outfeed" for sampler in samplers) and (addresses or is_plain_table):
+            await watch_peers(options, [sampler.address for sampler in samplers], tls)
             return
         for name in options.names:
             if not select_rows(samplers, [name]):
@@ -49,11 +52,11 @@ async def show_top(
 
 
 async def _sample(samplers: Sequence[Sampler]) -> None:
-    await asyncio.gather(*(each.sample() for each in samplers))
+    await asyncio.gather(*(sampler.sample() for sampler in samplers))
 
 
 def _unreachable(samplers: Sequence[Sampler]) -> UnreachableError:
-    problems = "\n".join(f"{each.address}: {each.problems[0]}" for each in samplers)
+    problems = "\n".join(f"{sampler.address}: {sampler.problems[0]}" for sampler in samplers)
     return UnreachableError(problems or "no service is running at a default address", REMEDY)
 
 
@@ -61,7 +64,7 @@ async def _show_once(samplers: Sequence[Sampler], options: TopOptions) -> None:
     await asyncio.sleep(options.interval)
     await _sample(samplers)
     _show(samplers, options, None)
-    if failed := [each for each in samplers if not each.items]:
+    if failed := [sampler for sampler in samplers if not sampler.items]:
         raise _unreachable(failed)
 
 
@@ -69,7 +72,7 @@ async def _follow(samplers: Sequence[Sampler], options: TopOptions) -> None:
     is_live = sys.stdout.isatty() and options.output is Output.TABLE
     screen = Live(console=stdout(), auto_refresh=False, screen=True) if is_live else None
     # Each service has its own task, so that a slow one delays no other.
-    tasks = [asyncio.create_task(each.follow(options.interval)) for each in samplers]
+    tasks = [asyncio.create_task(sampler.follow(options.interval)) for sampler in samplers]
     try:
         with screen or nullcontext():
             while True:

@@ -1,4 +1,7 @@
-"""Samples a service of any kind with the console's observers, and converts its counters to rates."""
+"""Polls the metrics of one service for `forebay top`, and converts its counters to rates.
+
+It collects the metrics with the same code as the web console.
+"""
 
 import asyncio
 import time
@@ -18,14 +21,17 @@ from forebay.runtime.closing import Closing
 
 
 class Sampler(Closing):
-    """The latest sample of the service at one address."""
+    """Polls the statistics of the service at one address for `forebay top`, and keeps the latest result."""
 
     def __init__(self, address: str, tls: Path | None, title: str = "") -> None:
-        """`title` is the kind and name of the service, if they are known."""
+        """Create a sampler for the service at `address`. `title` is the service's kind and name, if they are known."""
         self._title = title
         self.address = without_login(address)
         self.items: Sequence[Item] = ()
-        """The service, followed by its queues, peers or the like. Empty while it is unreachable."""
+        """The latest metrics of the service itself, followed by those of its queues, peers or similar parts.
+
+        Empty while the service is unreachable.
+        """
         self.problems: Sequence[str] = ()
         endpoint = Endpoint(self.address, tls)
         self._session = Session(Ref("", "", self.address), endpoint, {Store: lambda _, tls: connect(address, tls)})
@@ -37,7 +43,7 @@ class Sampler(Closing):
         return self._session.service.kind
 
     async def sample(self) -> None:
-        """Call the service. A failure becomes one of the `problems`."""
+        """Fetch the service's current metrics into `items`. If the call fails, its error is put in `problems`."""
         items: Sequence[Item] = ()
         try:
             async with asyncio.timeout(TIMEOUT):
@@ -54,7 +60,7 @@ class Sampler(Closing):
         self._sampled_at = now
 
     async def follow(self, interval: float) -> None:
-        """Sample until cancelled."""
+        """Poll the service's statistics every `interval` seconds, until cancelled."""
         while True:
             await asyncio.sleep(interval)
             await self.sample()
@@ -85,7 +91,7 @@ class Sampler(Closing):
         if problems:
             has_alarm = self.kind == "Store" and items[0].data and items[0].data.alarms
             items[0].state = "publishers blocked" if has_alarm else "degraded"
-        warnings = [describe(each) for each in status.warnings] if status else []
+        warnings = [describe(warning) for warning in status.warnings] if status else []
         self.problems = problems + warnings
         return items
 
@@ -96,7 +102,11 @@ class Sampler(Closing):
 
 
 def readings(item: Item, before: Mapping[str, float], seconds: float) -> dict[str, float]:
-    """Return an item's gauges, and the rates of the counters that have an earlier value."""
+    """Return the values to display for a service, queue or peer, by metric key.
+
+    Gauges are returned unchanged. Counters become per-second rates since the values in `before`, and are omitted if
+    they have no earlier value.
+    """
     found = {}
     for metric in KINDS[item.ref.kind].metrics:
         key = metric.key

@@ -1,4 +1,4 @@
-"""Formats the samples of `forebay top` as tables or JSON."""
+"""Formats the service metrics that `forebay top` has collected as tables or JSON."""
 
 from collections.abc import Sequence
 from typing import Any, NamedTuple
@@ -15,13 +15,17 @@ from forebay.console.model import Item, urgency
 from forebay.util.printable import printable_line
 
 BACKLOGS = ("unacked", "waiting", "queued", "held", "samples", "backlog")
-"""The metrics by whose sum rows without a total are sorted."""
+"""Keys of the metrics that count waiting messages.
+
+The rows of `forebay top` are sorted by backlog size. For a row without a `total` metric, that size is the sum of these
+metrics.
+"""
 MAX_PROBLEMS = 5
-"""On a screen, which must keep room for the tables."""
+"""Maximum number of problems shown on the live screen, which must keep room for the tables."""
 
 
 class Row(NamedTuple):
-    """An item, and the address and name of its service."""
+    """One row of `forebay top`: a service or one of its queues or peers, with the service's address and name."""
 
     item: Item
     address: str
@@ -29,7 +33,10 @@ class Row(NamedTuple):
 
 
 def select_rows(samplers: Sequence[Sampler], names: Sequence[str]) -> list[Row]:
-    """Return the named items and those of named services, or all: the unhealthy first, then by backlog and rate."""
+    """Return the table rows to show: unhealthy ones first, then by backlog and rate.
+
+    If `names` is not empty, only rows that have one of these names, or belong to a service that has, are included.
+    """
     rows = [
         Row(item, sampler.address, sampler.items[0].label)
         for sampler in samplers
@@ -46,14 +53,17 @@ def _rank(row: Row) -> tuple[int, float, float, str]:
 
 
 def as_tables(samplers: Sequence[Sampler], names: Sequence[str], title: str, height: int | None = None) -> Group:
-    """Return the problems and a table for each kind. The longest tables are shortened to fit into `height` lines."""
-    problems = [printable_line(f"{each.address}: {problem}") for each in samplers for problem in each.problems]
+    """Build the screen of `forebay top`: the services' problems, and one table for each kind of resource.
+
+    The longest tables are shortened to fit the screen into `height` lines, but each keeps at least one row.
+    """
+    problems = [printable_line(f"{sampler.address}: {problem}") for sampler in samplers for problem in sampler.problems]
     if height and len(problems) > MAX_PROBLEMS:
         problems[MAX_PROBLEMS:] = ["`forebay status` lists further problems."]
     rows = select_rows(samplers, names)
     tables = {kind: found for kind in KINDS if (found := [row for row in rows if row.item.ref.kind == kind])}
     parts: list[RenderableType] = [title, *problems]
-    limit = _row_limit([len(each) for each in tables.values()], height - len(parts)) if height else len(rows)
+    limit = _row_limit([len(table) for table in tables.values()], height - len(parts)) if height else len(rows)
     for kind, found in tables.items():
         parts += ["", _table(KINDS[kind], found[:limit])]
         if len(found) > limit:
@@ -62,8 +72,11 @@ def as_tables(samplers: Sequence[Sampler], names: Sequence[str], title: str, hei
 
 
 def _row_limit(lengths: Sequence[int], height: int) -> int:
-    """Return the rows per table that fit. Each table also has an empty line, a header and possibly a last line."""
-    fitting = (limit for limit in range(1, height) if sum(2 + min(each, limit + 1) for each in lengths) <= height)
+    """Return how many rows each table may show so that all tables fit into `height` lines.
+
+    Each table also needs an empty line, a header, and one more line if it is shortened.
+    """
+    fitting = (limit for limit in range(1, height) if sum(2 + min(length, limit + 1) for length in lengths) <= height)
     return max(fitting, default=1)
 
 
@@ -79,14 +92,16 @@ def _table(kind: Kind, rows: Sequence[Row]) -> RenderableType:
 
 
 def as_json(samplers: Sequence[Sampler], names: Sequence[str], time: str) -> dict[str, Any]:
-    """Return one sample of all services."""
+    """Return the latest statistics and problems of the services as one JSON object, for `forebay top`."""
     rows = select_rows(samplers, names)
     # Scripts read `peers` as the output of `forebay outfeed top` at its default address.
     peers = [item.data for item, address, _ in rows if item.ref.kind == "Peerfeed" and address == DEFAULT_ADDRESS]
     return {
         "time": time,
         "items": [_json_row(row) for row in rows],
-        "problems": [{"address": each.address, "message": problem} for each in samplers for problem in each.problems],
+        "problems": [
+            {"address": sampler.address, "message": problem} for sampler in samplers for problem in sampler.problems
+        ],
         "peers": [message_to_dict(peer) for peer in sorted(peers, key=lambda peer: peer.name)],
     }
 
