@@ -91,7 +91,10 @@ def refuse_address(argument: object, client: type) -> None:
 
 
 class CurrentStub:
-    """Stands in for a stub that is kept for long, so that each call uses the channel's current certificates."""
+    """A stand-in for a gRPC stub that is kept for a long time.
+
+    It makes each call on the client's current channel, so that renewed TLS certificates take effect.
+    """
 
     def __init__(self, channel: ClientChannel, create: Callable[[Channel], object]) -> None:
         self.channel = channel

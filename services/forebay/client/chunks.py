@@ -1,4 +1,4 @@
-"""Reads a caller's iterable in bounded steps."""
+"""Splits an application's iterable into lists that are small enough to send in one call each."""
 
 from collections.abc import Callable, Iterable, Iterator
 from typing import TypeVar
@@ -10,7 +10,10 @@ CHUNK_BYTES = 8 * 1024**2
 
 
 def chunks(items: Iterable[T], size: Callable[[T], int]) -> Iterator[list[T]]:
-    """Group items for one call each. The caller's thread iterates, which database cursors require."""
+    """Split `items` into lists, each of which is small enough to send in one call to a service.
+
+    `items` is iterated in the caller's thread. It may be a database cursor, which other threads must not use.
+    """
     chunk: list[T] = []
     total = 0
     for item in items:

@@ -1,4 +1,4 @@
-"""Lets a program exit with a grpcio that can hang while Python finalizes."""
+"""Works around a bug in old versions of grpcio, which can make a program hang at exit."""
 
 import atexit
 import re
@@ -13,15 +13,15 @@ CLEAN_EXIT_VERSION = (1, 75, 1)
 
 @cache
 def prevent_hang_at_exit() -> None:
-    """Keep an old grpcio from stopping its poller thread once Python no longer lets that thread run.
+    """Keep an old grpcio from waiting for its poller thread while Python finalizes.
 
-    It does so when its last channel or call is freed, and then waits forever if the thread has an event left to pass on
-    (https://github.com/grpc/grpc/issues/22365).
+    grpcio stops that thread when its last channel or call is freed. If Python no longer lets the thread run and the
+    thread has an event left to pass on, grpcio waits forever (https://github.com/grpc/grpc/issues/22365).
     """
     if tuple(map(int, re.findall(r"\d+", grpc.__version__))) < CLEAN_EXIT_VERSION:
         atexit.register(_keep_poller)  # No earlier, because a process cannot be forked while the thread runs.
 
 
 def _keep_poller() -> None:
-    with suppress(RuntimeError):  # It has taken its reference by the time that it misses an event loop.
+    with suppress(RuntimeError):  # grpcio counts the reference before it fails for lack of an event loop.
         grpc.aio.init_grpc_aio()

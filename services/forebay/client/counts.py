@@ -1,4 +1,4 @@
-"""Counters of article verdicts and publish outcomes."""
+"""Counters of the outcomes of offered articles and published messages."""
 
 from dataclasses import dataclass
 
@@ -11,10 +11,13 @@ class OfferCounts:
     """Number of offered articles by verdict."""
 
     offered: int = 0
-    """Sent at least once."""
+    """Articles that were sent at least once."""
     accepted: int = 0
     duplicate: int = 0
-    """Already in the history. This includes resent articles whose first verdict was lost with the connection."""
+    """Number of offered articles that the outfeed had seen before, according to its message ID history.
+
+    This includes articles that the client sent again because it lost the connection before their response arrived.
+    """
     no_peer: int = 0
     rejected: int = 0
 
@@ -24,7 +27,7 @@ class OfferCounts:
         return self.accepted + self.duplicate + self.no_peer + self.rejected
 
     def count(self, verdict: pb.Verdict) -> None:
-        """Add a run of verdicts."""
+        """Add a verdict, which gives the outcome of one or more consecutive articles, to the counts."""
         name = _FIELDS[verdict.outcome]
         setattr(self, name, getattr(self, name) + verdict.count)
 
@@ -43,13 +46,16 @@ class PublishCounts:
 
     confirmed: int = 0
     unrouted: int = 0
-    """No queue is bound to their routing key."""
+    """Messages whose routing key no queue is bound to."""
     refused: int = 0
     duplicate: int = 0
-    """Already stored. This includes resent messages whose first confirm was lost with the connection."""
+    """Number of published messages that the Store already had.
+
+    This includes messages that the client sent again because it lost the connection before their confirm arrived.
+    """
 
     def count(self, confirm: store_pb2.Confirm) -> None:
-        """Add a run of outcomes."""
+        """Add a confirm, which gives the outcome of one or more consecutive messages, to the counts."""
         name = _OUTCOMES[confirm.outcome]
         setattr(self, name, getattr(self, name) + confirm.count)
 

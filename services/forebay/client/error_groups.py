@@ -1,4 +1,8 @@
-"""Tuples for `except`. A common base class would change which of a program's `except` clauses catches an error."""
+"""Tuples of exception classes, for use in `except` clauses.
+
+Giving these exceptions a common base class instead could change which `except` clause catches them in an existing
+program.
+"""
 
 from forebay.client.conduit.errors import ExpiredError
 from forebay.protocols.conduit.errors import ConduitError
@@ -9,4 +13,7 @@ ALL_ERRORS = (ForebayError, ConduitError)
 """Catches every error class that the clients export: `except ALL_ERRORS`."""
 
 TIMEOUT_ERRORS = (DeadlineExceededError, NoReplyError, ExpiredError, TimeoutError)
-"""Catches every timeout, including that of `asyncio.timeout`. The call may still have taken effect."""
+"""The exception classes for all timeouts, for use as `except TIMEOUT_ERRORS`.
+
+They include the `TimeoutError` of `asyncio.timeout`. A call that timed out may still have taken effect.
+"""

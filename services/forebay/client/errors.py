@@ -24,7 +24,11 @@ class NotStoredError(ClientError):
     """Published messages were refused, or no queue is bound to their routing key."""
 
     def __init__(self, count: int, confirm: store_pb2.Confirm, message_address: str = "", held: int = 0) -> None:
-        """`count` includes the `held` messages. `confirm` and `message_address` describe the first message."""
+        """Build the error for `count` messages that were not stored.
+
+        `confirm` and `message_address` describe the first of them. `held` counts the messages that the Store refused
+        only to preserve order: it had refused an earlier message with the same ordering key.
+        """
         reason = confirm.reason
         if confirm.outcome == store_pb2.OUTCOME_UNROUTED:
             named = f" {message_address!r}" if message_address else ""
@@ -42,11 +46,14 @@ class NotStoredError(ClientError):
         self.count = count
         """Number of messages that were not stored."""
         self.held = held
-        """How many of those were refused only to keep the order of their key."""
+        """Number of messages that the Store refused only to preserve their order.
+
+        It had already refused an earlier message with the same ordering key.
+        """
         self.confirm = confirm
         self.message_address = message_address
         self.forwarded = confirm.forwarded
-        """Whether connected MQTT subscribers got the message all the same."""
+        """Whether connected MQTT subscribers received the message, although it was not stored."""
 
 
 NotKeptError = NotStoredError
@@ -78,19 +85,25 @@ class PublishDeniedError(NotStoredError, PermissionDeniedError):
 
 
 MESSAGE_FAULTS: dict[int, type[NotStoredError]] = {
-    each.code.value[0]: each for each in (InvalidMessageError, MissingExchangeError, PublishDeniedError)
+    kind.code.value[0]: kind for kind in (InvalidMessageError, MissingExchangeError, PublishDeniedError)
 }
-"""The error for each `Confirm.code`."""
+"""The exception class for each gRPC status code with which the Store can refuse a message (`Confirm.code`)."""
 
 
 def not_stored(count: int, confirm: store_pb2.Confirm, message_address: str = "", held: int = 0) -> NotStoredError:
-    """Return the error for messages that were not stored, given the outcome and routing key of the first."""
+    """Build the matching kind of `NotStoredError` for `count` messages that the Store did not store.
+
+    `confirm` and `message_address` are the Store's confirm and the routing key of the first such message.
+    """
     kind = OversizedError if confirm.too_large else MESSAGE_FAULTS.get(confirm.code, NotStoredError)
     return kind(count, confirm, message_address, held)
 
 
 def with_fate(error: Exception, *, may_arrive: bool) -> Exception:
-    """Return a copy of a publisher's error that says what becomes of one message."""
+    """Return a copy of a publisher's error for one unconfirmed message, with `may_arrive` set.
+
+    The copy's text also says whether that message was sent, and so may still be stored.
+    """
     if not isinstance(error, ForebayError):
         return error
     fate = "it was sent, and may still arrive" if may_arrive else "it was not sent, and never will be"

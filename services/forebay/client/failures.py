@@ -47,11 +47,14 @@ WITHOUT_DIRECTORY = {
         "if it requires a client certificate, give a certificate directory as tls or --tls"
     ),
 }
-"""The explanations that differ for a `grpcs://` URL without a certificate directory."""
+"""Explanations of TLS errors for a client that uses a `grpcs://` URL and has no certificate directory.
+
+They replace the default explanations.
+"""
 HUNG_UP = re.compile(r"last error.*(Socket closed|Connection reset|Broken pipe|End of TCP|TSI_)", re.I | re.S)
-"""A TLS server closes the connection without saying why."""
+"""Matches gRPC's errors for a connection that the server closed. A TLS server does that without giving a reason."""
 NOT_GRPC = re.compile(r"Failed parsing HTTP/2.*Expected SETTINGS frame|missing selected ALPN property", re.S)
-"""The server has answered in another protocol, such as HTTP/1.1 or NNTP."""
+"""Matches gRPC's errors for a server that answered in another protocol, such as HTTP/1.1 or NNTP."""
 OTHER_PROTOCOLS = {
     "119": "NNTP",
     "563": "NNTP",
@@ -63,10 +66,14 @@ OTHER_PROTOCOLS = {
     "15671": "the management API",
     "15672": "the management API",
 }
-"""By their usual ports. An AMQP or MQTT listener hangs up just as a TLS server does, so only its port tells."""
+"""Maps well-known ports to their protocols, to explain a connection to a port that does not serve gRPC.
+
+The error alone cannot identify the protocol, because an AMQP or MQTT listener closes the connection just as a TLS
+server does.
+"""
 GRPC_PORT_REMEDY = "use the service's gRPC port, which for a Store is 7672 by default"
 METHOD_NOT_FOUND = "Method not found"
-"""gRPC's own text, from an older service or from a server that is not Forebay."""
+"""gRPC's own error text for an unknown method, from an older service or from a server that is not Forebay."""
 PROXY_SIZE_REMEDY = "raise the proxy's limit, in nginx with `client_max_body_size 0`"
 TOO_LARGE, RESET = "PROXY_REQUEST_TOO_LARGE", "PROXY_RESET"
 PROXY_CAUSES = (
@@ -98,11 +105,14 @@ PROXY_CAUSES = (
         "the stream ended during a request: the service has stopped or refused it, or a proxy limits its size",
     ),
 )
-"""The same for the failures that a proxy causes."""
+"""A table for recognizing gRPC failures that a proxy caused.
+
+Each entry has a regex for gRPC's error text, a reason code, and an explanation for the user.
+"""
 
 
 def explain(error: AioRpcError, channel: ClientChannel | None) -> ServiceError:
-    """Return the error for a call that failed on `channel`."""
+    """Convert a failed gRPC call's error to a `ServiceError` that names the service's address and the likely cause."""
     failure = from_rpc_error(error)
     if channel is None:
         return failure
@@ -128,7 +138,11 @@ def explain(error: AioRpcError, channel: ClientChannel | None) -> ServiceError:
 
 
 def is_outage(error: AioRpcError) -> bool:
-    """Return whether a call has failed without an answer of the service, and without HTTP status 401, 403 or 413."""
+    """Return whether a call failed because the service could not be reached.
+
+    It returns False for an error that the service itself sent. It also returns False if a proxy refused the call with
+    HTTP status 401, 403 or 413.
+    """
     if is_from_service(error) or _lacks_method(error):
         return False
     if error.code() in (StatusCode.UNAUTHENTICATED, StatusCode.PERMISSION_DENIED):
@@ -137,17 +151,26 @@ def is_outage(error: AioRpcError) -> bool:
 
 
 def is_proxy_refusal(error: AioRpcError) -> bool:
-    """Return whether a proxy has ended a call that it could forward. After the first response, it cannot say why."""
+    """Return whether a proxy has refused a call as too large, or reset it.
+
+    After the first response, a proxy can only reset the call, and cannot give a reason.
+    """
     return _proxy_cause(error)[0] in (TOO_LARGE, RESET)
 
 
 def _lacks_method(error: AioRpcError) -> bool:
-    """Return whether a service does not have the method of a call. gRPC answers that for it, without details."""
+    """Return whether a call failed because the server does not implement the gRPC method.
+
+    That error comes from the server's gRPC library, so it has none of the details that a service adds.
+    """
     return error.code() is StatusCode.UNIMPLEMENTED and (error.details() or "").startswith(METHOD_NOT_FOUND)
 
 
 def _hides_outage(error: AioRpcError) -> bool:
-    """Return whether an outage has a misleading code, such as gRPC gives to the HTTP statuses 404 and 500."""
+    """Return whether an UNIMPLEMENTED or UNKNOWN error really means that the service is unreachable.
+
+    gRPC gives those codes to the HTTP statuses 404 and 500.
+    """
     return error.code() in (StatusCode.UNIMPLEMENTED, StatusCode.UNKNOWN) and is_outage(error)
 
 

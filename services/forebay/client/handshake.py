@@ -1,4 +1,7 @@
-"""Limits the wait for a stream's first response. A proxy answers pings itself, so keepalives do not notice a stall."""
+"""Puts a timeout on the first response of a gRPC stream.
+
+Keepalive pings cannot detect a stalled service behind a proxy, because the proxy answers them itself.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -7,14 +10,18 @@ from contextlib import asynccontextmanager
 from forebay.runtime.grpc.cancellation import failed
 
 HANDSHAKE_SECONDS = 30.0
-"""Time for the first response. It is longer than a mirror waits for an election."""
+"""Seconds to wait for a stream's first response.
+
+A standby Store pod may delay that response while a new primary is elected, so this is longer than that delay.
+"""
 
 
 @asynccontextmanager
 async def handshake(transfer_seconds: float = 0.0) -> AsyncIterator[asyncio.Timeout]:
-    """Fail like a lost connection if the block takes too long. `end_handshake` lifts the limit.
+    """Return a context that limits the wait for a gRPC stream's first response.
 
-    `transfer_seconds` is additional time for a large request.
+    A timeout raises the same kind of error as a lost connection. `transfer_seconds` extends the limit, to allow for
+    sending a large request. Call `end_handshake` to remove the limit inside the context.
     """
     seconds = HANDSHAKE_SECONDS + transfer_seconds
     try:
@@ -27,6 +34,6 @@ async def handshake(transfer_seconds: float = 0.0) -> AsyncIterator[asyncio.Time
 
 
 def end_handshake(limit: asyncio.Timeout) -> None:
-    """Let the rest of a `handshake` block take any time."""
+    """Cancel the timeout that `handshake` has set for a stream's first response, once that response has arrived."""
     if not limit.expired():  # A response may arrive together with the timeout, which then still ends the block.
         limit.reschedule(None)

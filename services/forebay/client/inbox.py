@@ -9,17 +9,28 @@ T = TypeVar("T")
 
 
 class Inbox:
-    """Like `call_soon_threadsafe`, but all steps that gather share one wake-up. A signal may interrupt it anywhere."""
+    """Lets other threads schedule callbacks on an event loop, like `call_soon_threadsafe`.
+
+    The difference is that it wakes the loop only once for all callbacks that have accumulated. It also works correctly
+    if a signal handler interrupts the thread that is scheduling a callback.
+    """
 
     def __init__(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = loop
         self._steps: deque[tuple[Callable[[Any], None], Any]] = deque()
         self._wakeup: list[None] = []
-        """Empty unless a scheduled run has yet to begin."""
+        """A flag that says whether the event loop has been asked to run the queued callbacks.
+
+        The flag is a list, and is set when the list is not empty. The loop empties it just before it runs the
+        callbacks.
+        """
         self._is_held = False
 
     def post(self, step: Callable[[T], None], argument: T) -> None:
-        """Run a step, which must not raise, before anything that this thread schedules on the loop later."""
+        """Schedule the callback `step(argument)` on the event loop.
+
+        It runs before anything that the calling thread schedules later. `step` must not raise an exception.
+        """
         self._steps.append((step, argument))
         if not self._wakeup:
             wakeup = [None]
@@ -27,11 +38,11 @@ class Inbox:
             self._wakeup = wakeup
 
     def hold(self) -> None:
-        """Keep all steps waiting until `release`. Call it on the loop."""
+        """Stop running posted callbacks, and queue them until `release` is called. Call this on the event loop."""
         self._is_held = True
 
     def release(self) -> None:
-        """Run the steps that `hold` has kept waiting. Call it on the loop."""
+        """Resume running callbacks after `hold`, starting with those queued meanwhile. Call this on the event loop."""
         self._is_held = False
         self._run([])
 

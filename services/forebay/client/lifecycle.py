@@ -6,14 +6,18 @@ from forebay.pb.lifecycle.v1 import lifecycle_pb2 as pb
 from forebay.pb.lifecycle.v1.lifecycle_pb2_grpc import LifecycleServiceStub
 
 TIMEOUT = 300.0
-"""Seconds. Purging or opening a large queue reads all of its index."""
+"""Deadline of a call in seconds. It is long because purging or opening a large queue reads its whole index."""
 
 
 class LifecycleClient(ServiceClient):
-    """Manages the data of former queues and peers, and the record of losses. All methods raise `ServiceError`."""
+    """A client that manages the messages retained from removed queues and peers ("detached data").
+
+    It also reads and clears the service's record of data that was found missing or damaged on disk. All methods raise
+    `ServiceError`.
+    """
 
     async def detached(self) -> list[pb.DetachedData]:
-        """Return all detached data, oldest first.
+        """List the retained messages of each removed queue or peer ("detached data"), oldest first.
 
         Raises:
             ServiceError: the call failed.
@@ -28,12 +32,14 @@ class LifecycleClient(ServiceClient):
                     return found
 
     async def reattach(self, source: str, target: str = "", *, swap: bool = False) -> pb.ReattachResponse:
-        """Attach detached data to a queue or peer.
+        """Give the messages retained from a removed queue or peer ("detached data") to a queue or peer.
+
+        The target does not have to exist yet. It gets the messages when it is created.
 
         Args:
             source: ID or former name of the detached data.
             target: name of the StoreQueue or Peerfeed; by default the former name.
-            swap: allow a target that holds messages, which are detached in exchange.
+            swap: allow a target that already has messages. Those messages become detached data in turn.
 
         Returns:
             The outcome of the reattachment.
@@ -46,7 +52,7 @@ class LifecycleClient(ServiceClient):
             return await self._stub().Reattach(request, timeout=TIMEOUT)
 
     async def purge(self, source: str) -> pb.DetachedData:
-        """Delete detached data permanently.
+        """Permanently delete the messages retained from a removed queue or peer ("detached data").
 
         Args:
             source: ID or former name of the detached data.
@@ -61,7 +67,9 @@ class LifecycleClient(ServiceClient):
             return (await self._stub().PurgeDetached(pb.PurgeDetachedRequest(source=source), timeout=TIMEOUT)).data
 
     async def losses(self) -> list[pb.Loss]:
-        """Return what was found missing or damaged on disk since the record was last cleared.
+        """Return the service's record of data that it found missing or damaged on disk.
+
+        The record covers the time since the last `clear_losses`.
 
         Raises:
             ServiceError: the call failed.
@@ -70,7 +78,7 @@ class LifecycleClient(ServiceClient):
             return list((await self._stub().ListLosses(pb.ListLossesRequest(), timeout=TIMEOUT)).losses)
 
     async def clear_losses(self) -> list[pb.Loss]:
-        """Empty the record of losses, which ends their conditions.
+        """Clear the service's record of missing or damaged data, and the status conditions that report it.
 
         Returns:
             The entries that were removed.

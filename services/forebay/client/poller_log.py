@@ -1,18 +1,22 @@
 """Keeps two harmless errors of gRPC's poller out of a program's log.
 
-All event loops of a process share that poller, and whichever wakes first hands each event to its loop. asyncio logs a
-traceback if another loop was quicker, or if the event is for a cancelled call whose loop has since closed
-(https://github.com/grpc/grpc/issues/25364). Neither affects a running call.
+All event loops of a process share one gRPC poller. The first loop to wake up passes each event to the loop that it
+belongs to. asyncio logs a traceback in two cases (https://github.com/grpc/grpc/issues/25364):
+
+- A loop wakes up, but another loop has already taken the event.
+- The event belongs to a cancelled call whose loop has since closed.
+
+Neither case affects a running call.
 """
 
 import logging
 
 POLLER = "PollerCompletionQueue"
-"""The class that asyncio and uvloop both name when its callback fails."""
+"""Name of gRPC's poller class, which appears in the log record when its callback fails, in asyncio and in uvloop."""
 
 
 def hide_harmless_poller_errors() -> None:
-    """Filter those errors from asyncio's logger. Repeated calls have no further effect."""
+    """Keep asyncio from logging the harmless errors of gRPC's poller. Repeated calls have no further effect."""
     logging.getLogger("asyncio").addFilter(_is_relevant)
 
 

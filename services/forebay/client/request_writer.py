@@ -1,4 +1,7 @@
-"""Writes the requests of a client's stream, with heartbeats that also reveal its end behind a proxy."""
+"""Writes requests and heartbeats to a client's gRPC stream.
+
+Behind a proxy, the heartbeats also help the client notice that the stream has ended.
+"""
 
 import asyncio
 from collections.abc import Callable
@@ -7,13 +10,17 @@ from typing import Any
 from forebay.runtime.grpc.heartbeats import HeartbeatWriter
 
 PROXIED_HEARTBEAT_SECONDS = 2.0
-"""Silence after which a heartbeat is sent through a proxy. It bounds the time that the proxy adds to a failover."""
+"""Idle seconds after which a client sends a heartbeat on a stream that goes through a proxy.
+
+A proxy may report the end of a stream only at the client's next write, so this limits how long it can delay a failover.
+"""
 
 
 class RequestWriter(HeartbeatWriter):
-    """A proxy may hold back the end of a stream until the client next writes, so it gets more frequent heartbeats.
+    """Writes a stream's requests, and sends heartbeats more often if the stream goes through a proxy.
 
-    The response header `date` reveals it: HTTP requires a proxy to add that, and a service sends none.
+    A proxy may not tell the client that a stream has ended until the client next writes. A proxy is detected by the
+    response header `date`: HTTP requires proxies to add it, and Forebay's services do not send it.
     """
 
     def __init__(self, call: Any) -> None:
@@ -23,7 +30,7 @@ class RequestWriter(HeartbeatWriter):
         self._detecting: asyncio.Task[None] | None = None
 
     def start(self, heartbeat: Callable[[], object]) -> None:
-        """See `HeartbeatWriter`."""
+        """Start sending heartbeats on the gRPC stream. If no proxy is known yet, also start checking for one."""
         super().start(heartbeat)
         if not self._is_proxied:
             self._detecting = asyncio.create_task(self._detect_proxy(heartbeat))

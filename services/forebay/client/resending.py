@@ -1,10 +1,12 @@
-"""Decides how a broken stream's unanswered messages are sent again, and alone decides to give one up. No I/O.
+"""Decides how to resend unconfirmed messages after a stream breaks, and when to give up on a message.
 
-- A stream has broken during a write. That proves nothing: gRPC reports a bad link and a proxy's size limit alike.
-- nginx limits the sum of all requests of a call, by default to 1 MiB, so sending the same backlog again would never
-  succeed. It goes in smaller steps.
-- A call with only one large request has ended with status 413 or a reset. After several such in a row, the message
-  is given up. Any other outcome starts the count again. `size_probe.confirm_refusal` tells those from an outage.
+A stream that breaks during a write may have hit a bad link or a proxy's size limit. gRPC reports both in the same way.
+nginx limits the total size of a call's requests, by default to 1 MiB, so resending a large backlog in one call would
+never succeed. The backlog is therefore resent in several small calls.
+
+A call that carries a single large message counts as refused if it ends with HTTP status 413 or a reset. The message
+fails after several refusals in a row, and any other outcome resets the count. `size_probe.confirm_refusal`
+distinguishes a refusal from an outage. This module does no I/O.
 """
 
 from collections.abc import Hashable
@@ -17,37 +19,54 @@ from forebay.runtime import from_rpc_error
 from forebay.util.sizes import KIBIBYTE
 
 SAFE_CALL_BYTES = 512 * KIBIBYTE
-"""Size of the messages that fit into one call through such a proxy."""
+"""Bytes of messages that safely fit into one call through a proxy with nginx's default size limit."""
 MAX_REFUSALS = 3
-"""Consecutive refusals after which a message is given up. A proxy also resets a stream when the service dies."""
+"""Number of times in a row that a proxy must refuse a message before the client fails it as too large.
+
+A single refusal proves nothing, because a proxy resets the stream in the same way when the service dies.
+"""
 
 
 class Resending:
-    """The state of one publisher. After a cut, each request gets a call of its own, until the backlog is small.
+    """Tracks whether a publisher must resend its unconfirmed messages in small, separate gRPC calls.
 
-    Such a call also reports its true status, which gRPC hides if it arrives while a stream is writing.
+    That is needed after a proxy may have closed its stream because of a size limit, and lasts until few messages
+    remain. A separate call also reveals the real error status, which gRPC hides if it arrives while a stream is
+    writing.
     """
 
     def __init__(self) -> None:
         self._backlog_end = 0
-        """The number after the last message that was unanswered at the cut."""
+        """The end (exclusive) of the sequence numbers that were unanswered when a proxy may have broken the stream."""
         self._refused: Hashable = None
-        """The identity of the message that the latest call was refused with."""
+        """A key that identifies the message that a proxy refused most recently, to count repeated refusals."""
         self._refusals = 0
 
     def needs_single_calls(self, oldest: int, size: int) -> bool:
-        """Return whether the next request needs its own call, given the first number and the size of the backlog."""
+        """Return whether the next request needs a gRPC call of its own, to stay below a proxy's size limit.
+
+        `oldest` is the sequence number of the first unanswered message. `size` is the total size in bytes of the
+        unanswered messages.
+        """
         return oldest < self._backlog_end and size > SAFE_CALL_BYTES
 
     def note_failure(self, error: AioRpcError, backlog_end: int) -> None:
-        """Note that a call has failed, while the messages below a number were waiting."""
+        """Record that a gRPC call has failed, and whether a proxy's size limit may be the cause.
+
+        The messages with sequence numbers below `backlog_end` had no answer at that time.
+        """
         if may_be_cut(error):
             self._backlog_end = backlog_end
         if not is_proxy_refusal(error):
             self._refusals = 0
 
     def refusal(self, error: AioRpcError | None, message: Hashable, size: int) -> str:
-        """Return why a message is given up, given the outcome of a call with only that one; empty to send it again."""
+        """Count a proxy's consecutive refusals of `message`, and return the reason to give the message up, if any.
+
+        `error` is the result of a gRPC call that carried only this message, or padding of its size. A reason is
+        returned once the proxy has refused the message too often. Until then the result is an empty string, and the
+        caller should send the message again.
+        """
         if error is None or not may_be_too_large(size) or not is_proxy_refusal(error):
             self._refusals = 0
             return ""
@@ -59,10 +78,10 @@ class Resending:
 
 
 def may_be_too_large(size: int) -> bool:
-    """Return whether a proxy may refuse a call with this many bytes."""
+    """Return whether a gRPC call of `size` bytes is large enough that a proxy's size limit might refuse it."""
     return size > SAFE_CALL_BYTES
 
 
 def may_be_cut(error: AioRpcError) -> bool:
-    """Return whether a proxy may have ended a stream that was writing."""
+    """Return whether a stream's error may have been caused by a proxy's limit on the size of requests."""
     return is_proxy_refusal(error) or is_transport_error(error.code(), from_rpc_error(error))

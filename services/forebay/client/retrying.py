@@ -1,12 +1,13 @@
-"""Decides whether and when the clients of all services reopen a broken gRPC stream.
+"""Decides whether and when a client reopens a broken gRPC stream.
 
-- The service has answered. It knows best, so only `RETRYABLE_CODES` are temporary.
-- Something else has answered with HTTP status 401, 403 or 413. That is a decision, which waiting does not change.
-- The connection has failed, or a proxy cannot reach the service. That is temporary.
-- Anything else, such as status 404, is temporary once the client has worked. Before that, the address is probably
-  wrong, and the user should learn it at once.
+- An error from the service itself is retried only if its code is in `RETRYABLE_CODES`.
+- HTTP status 401, 403 or 413 from a proxy or another server is not retried, because it is a deliberate refusal.
+  A caller that can get past a proxy's size limit overrides this for 413.
+- A failed connection is retried, and so is an error from a proxy that cannot reach the service.
+- Any other error, such as status 404, is retried only if the client has reached the service before. Otherwise the
+  address is probably wrong, and the user should learn that at once.
 
-A stream that fails is no reason to give up a message. `resending.py` decides that.
+This module does not decide when to give up on an individual message. `resending.py` does.
 """
 
 from random import Random
@@ -41,9 +42,11 @@ class StreamRetry:
         clock: Clock,
         client: ClientChannel | None = None,
     ) -> None:
-        """`operation` is for the log. `timeout` is in seconds from the first of consecutive failures.
+        """Create the retry state of one gRPC stream.
 
-        `client` is the channel through which a client's calls tell each other that it has worked.
+        `operation` names the stream in the log. `timeout` is the number of seconds to keep retrying, counted from the
+        first of consecutive failures. `client` is the client's channel, on which all of its calls record that the
+        service has answered.
         """
         self._client = client
         self._has_worked = False
@@ -56,23 +59,29 @@ class StreamRetry:
         self.ages = StreamAges()
         self._opened_at = clock.monotonic()
         self._failure: ServiceError | None = None
-        """The latest failure since the last response."""
+        """The stream's most recent error, or None if the stream has made progress since then."""
         self._channel: ClientChannel | None = None
-        """The channel whose `problem` this stream has set."""
+        """The channel on which this stream has recorded its latest error, or None.
+
+        The error text is in the channel's `problem` attribute. The stream clears it when it makes progress again.
+        """
 
     @property
     def failures(self) -> int:
-        """Number of failed attempts since the last response."""
+        """Number of failed attempts since the stream last made progress."""
         return self._backoff.failures
 
     def note_answer(self) -> None:
-        """Note that the client has reached its service."""
+        """Record that the service has answered this client, which shows that its address is correct."""
         self._has_worked = True
         if self._client is not None:
             self._client.has_worked = True
 
     def heard(self) -> None:
-        """Reset the backoff and the timeout. Call it after progress, not for every stream that opens."""
+        """Record that the stream has made progress, which resets the retry backoff and timeout.
+
+        Do not call it merely because a stream has opened.
+        """
         if not self._has_worked:
             self.note_answer()
         self._backoff.reset()
@@ -83,10 +92,11 @@ class StreamRetry:
     async def wait_after(
         self, error: AioRpcError, channel: ClientChannel | None = None, *, led: bool = False, retry: bool = False
     ) -> None:
-        """Wait before the next attempt, or raise `ServiceError` if the error is final or the timeout has passed.
+        """Wait for the backoff delay after a failed attempt to run the stream.
 
-        After a redirect there is no wait, unless the previous attempt was redirected too. With `retry`, no error is
-        final.
+        Raises `ServiceError` if the error is permanent or the retry timeout has passed. With `retry`, every error
+        counts as temporary. Set `led` if the error redirected the client to another address. A redirect is followed
+        without a delay, unless the previous attempt was also redirected.
         """
         if is_cancelled():  # as with `cancellable`
             raise cancellation() from error
@@ -121,7 +131,11 @@ class StreamRetry:
 
 
 def is_temporary(error: AioRpcError, *, has_worked: bool) -> bool:
-    """Return whether a failed call may succeed later, given whether its client has ever reached the service."""
+    """Return whether a failed gRPC call is worth retrying.
+
+    `has_worked` says whether the client has ever reached the service. If it has, more kinds of connection failure count
+    as temporary.
+    """
     if error.code() in RETRYABLE_CODES or is_transport_error(error.code(), from_rpc_error(error)):
         return True
     return has_worked and is_outage(error)

@@ -1,4 +1,4 @@
-"""Finds the event loop of the current thread, and deals with the tasks that a client has left on an earlier one."""
+"""Finds the current thread's event loop, and cancels tasks that a client started on a previous loop."""
 
 import asyncio
 from contextlib import suppress
@@ -13,11 +13,11 @@ def running_loop() -> asyncio.AbstractEventLoop | None:
 
 
 def is_on_running_loop(task: "asyncio.Task[None]") -> bool:
-    """Return whether the caller can cancel and await a task."""
+    """Return whether `task` belongs to the event loop of the caller, who can then cancel and await it."""
     return task.get_loop() is running_loop()
 
 
 def abandon(task: "asyncio.Task[None]") -> None:
-    """Cancel a task of another loop, in case that loop runs again."""
+    """Ask a task on another event loop to cancel itself, which takes effect if that loop ever runs again."""
     with suppress(RuntimeError):  # It is closed.
         task.get_loop().call_soon_threadsafe(task.cancel)

@@ -21,20 +21,33 @@ from forebay.util.qualified_names import DEFAULT_HOST
 
 ADDRESS, URI = "FOREBAY_ADDRESS", "FOREBAY_URI"
 PODS = "FOREBAY_PODS"
-"""The addresses of a ConduitNode's pods as `NAME@HOST:PORT`, separated by commas. NAME is that of its Service."""
+"""The Secret key, or environment variable, that lists the addresses of a ConduitNode's pods.
+
+Its value is a comma-separated list of `NAME@HOST:PORT`. NAME is the name of the ConduitNode's Kubernetes Service.
+"""
 VIRTUAL_HOST = "FOREBAY_DEFAULT_VIRTUAL_HOST"
-"""Not FOREBAY_VIRTUAL_HOST, which is an option of `forebay store` and changes its output."""
+"""The key under which a Secret names the client's default virtual host.
+
+The key can become an environment variable. It therefore differs from FOREBAY_VIRTUAL_HOST, which sets an option of the
+`forebay store` command and would change that command's output.
+"""
 PEM_VARIABLES = {CHAIN: "FOREBAY_TLS_CRT", KEY: "FOREBAY_TLS_KEY", AUTHORITIES: "FOREBAY_CA_CRT"}
 SHARED_MEMORY = Path("/dev/shm")  # noqa: S108 only a private directory in it is used
-"""Writable even in a container with a read-only root file system, and not on a disk."""
+"""Directory for certificate files from the environment.
+
+It is in memory, and writable even in a container with a read-only root file system.
+"""
 WARNING_PERIOD = timedelta(days=29)
-"""The operator has renewed a certificate by then, so a restart helps."""
+"""How long before a certificate from environment variables expires the client starts to log warnings.
+
+By then, the operator has written a renewed certificate to the Secret, so restarting the client solves the problem.
+"""
 
 log = LibraryLogger(__name__)
 
 
 class Endpoint(NamedTuple):
-    """The arguments with which a client connects."""
+    """A service's address, and the certificate directory with which a client connects to it."""
 
     address: str
     """The service's `host:port`."""
@@ -43,13 +56,21 @@ class Endpoint(NamedTuple):
 
 
 class _TeamEndpoint(Endpoint):
-    """An endpoint whose Secret names a virtual host. That is no third field, because programs unpack the two."""
+    """An `Endpoint` (address and certificate directory) that also has the virtual host from its Secret.
+
+    The virtual host is a plain attribute. It cannot be a third tuple field, because programs unpack an `Endpoint` into
+    two values.
+    """
 
     virtual_host: str
 
 
 def choose_host(endpoint: Endpoint, username: str | None, virtual_host: str | None) -> str | None:
-    """Return the virtual host for a Store client: that of its Secret, unless it has its own or another user's login."""
+    """Return the virtual host that a Store client should use.
+
+    If the caller gave neither a virtual host nor a user name, it is the one in the client's Secret. Otherwise it is
+    `virtual_host`.
+    """
     if isinstance(endpoint, _TeamEndpoint) and username is None and virtual_host is None:
         return ImpliedHost(endpoint.virtual_host)
     return virtual_host
@@ -82,12 +103,15 @@ def read_secret(directory: Directory | None = None) -> Endpoint:
 
 
 def mount_of(directory: Directory | None) -> Path | None:
-    """Return the absolute path of a Secret's directory, if it has one."""
+    """Return the absolute path of the directory where a Secret is mounted, or None if `directory` is None."""
     return None if directory is None else Path(directory).expanduser().absolute()
 
 
 def read_pods(address: str, mount: Path | None) -> list[str]:
-    """Return the pods that a Secret now lists behind an address. Raises `AddressError`."""
+    """Read the current addresses of a ConduitNode's pods from the client's Secret.
+
+    The list is empty if those pods do not belong to the service at `address`. Raises `AddressError`.
+    """
     values = _read_mount(mount, [PODS]) if mount else os.environ
     pods = values.get(PODS, "").strip().split(",")
     name = address.rpartition(":")[0].partition("@")[0]
@@ -96,7 +120,10 @@ def read_pods(address: str, mount: Path | None) -> list[str]:
 
 
 def lists_pods_of(address: str, mount: Path) -> bool:
-    """Return whether a directory is a Secret that has this address, and its pods. Raises `AddressError`."""
+    """Return whether the Secret mounted at `mount` is for the service at `address`, and lists its pods.
+
+    Raises `AddressError`.
+    """
     return bool(read_pods(address, mount)) and _read_mount(mount, [ADDRESS]).get(ADDRESS, "").strip() == address
 
 
@@ -121,8 +148,11 @@ def _read_endpoint(values: Mapping[str, str], mount: Path | None) -> Endpoint:
 
 @cache
 def _watch_expiry(chain: str, _process: int) -> None:
-    """Start the warnings about one certificate, once in each process."""
-    with suppress(ValueError, IndexError):  # Loading the certificate reports that.
+    """Start logging daily warnings when a client certificate is close to its expiry.
+
+    This is done once per certificate and process.
+    """
+    with suppress(ValueError, IndexError):  # An invalid certificate is reported when it is loaded.
         _warn_daily(expiry_of(chain.encode()))
 
 
@@ -144,7 +174,7 @@ def _read_mount(mount: Path, keys: Iterable[str]) -> Mapping[str, str]:
 
 
 def _save(files: Mapping[str, str]) -> Path:
-    """Return a private directory with these files, because `ssl` loads keys only from files.
+    """Write certificate files to a private directory and return it, because `ssl` loads keys only from files.
 
     It is named after its content and never removed, so forked, restarted and unpickled clients share one copy.
     """

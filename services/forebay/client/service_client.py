@@ -18,7 +18,7 @@ class ServiceClient(Closing):
     """Maximum size of a gRPC message in bytes, in either direction."""
 
     def __init__(self, channel: ClientChannel) -> None:
-        """Take ownership of `channel`. Applications use `connect`."""
+        """Create a client that uses `channel` and later closes it. Applications create a client with `connect`."""
         refuse_address(channel, type(self))
         self._channel = channel
 

@@ -1,4 +1,4 @@
-"""The one rule by which the commands and the console name the state of a service."""
+"""Classifies a service as ready, degraded or not ready, for both the command line and the console."""
 
 from forebay.pb.config.v1 import config_pb2 as pb
 
@@ -10,7 +10,10 @@ UNREACHABLE = "unreachable"
 
 
 def state_of(status: pb.GetStatusResponse) -> str:
-    """Return the state of a service that has answered. A problem of any of its parts counts, but no warning."""
+    """Return whether a service is ready, degraded or not ready, according to its status response.
+
+    Any degradation or rejected resource makes it degraded. Warnings do not.
+    """
     if not status.ready:
         return NOT_READY
     has_refused = any(result.violations for result in status.resources)

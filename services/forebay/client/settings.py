@@ -22,7 +22,7 @@ class OfferSettings:
     batch_bytes: int = MEBIBYTE
     """Size in bytes at which a batch is sent."""
     window_bytes: int = 16 * MEBIBYTE
-    """Maximum bytes of articles without a verdict. They are kept for resending after a lost connection."""
+    """Bytes of articles without a verdict above which sending waits. They are kept to be resent after a disconnect."""
     article_bytes: int = 16 * MEBIBYTE - 64 * KIBIBYTE
     """Maximum article size in bytes, which must fit in a gRPC message."""
     backoff: BackoffSettings = field(default_factory=lambda: BackoffSettings(0.2, 10.0))
@@ -51,18 +51,22 @@ class PublishSettings:
     batch_messages: int = 256
     """Maximum messages per request. A smaller batch is sent at once if no more are ready."""
     batch_bytes: int = MEBIBYTE
-    """Size in bytes at which a request is sent. A single message may be larger."""
+    """Bytes of messages at which a publish request is full and gets sent. A single message may exceed this size."""
     window_messages: int = 8192
-    """Maximum unconfirmed messages. They are kept for resending after a lost connection."""
+    """Number of unconfirmed messages at which publishing waits. They are kept for resending after a lost connection."""
     window_bytes: int = 16 * MEBIBYTE
-    """Maximum bytes of unconfirmed messages. A single message may be larger."""
+    """Bytes of unconfirmed messages at which publishing waits. One batch of messages can exceed this size."""
     backoff: BackoffSettings = field(default_factory=lambda: BackoffSettings(0.2, 2.0))
     """Delays between retries. They are short because a failover takes only seconds."""
     retry_timeout: float = 300.0
     """Seconds that the store may stay unavailable before publishing fails."""
     forwarding: bool = False
-    """Whether the messages are moved from a source that keeps them until they are confirmed. A connected MQTT
-    subscriber then counts as a destination if it is their addressee, and gets none that have to be sent again."""
+    """Whether the publisher forwards messages from a source that keeps them until they are confirmed.
+
+    If so, the Store also confirms a message that nothing stores, provided that it is addressed to a connected MQTT
+    subscriber. An unrouted or refused message is not passed to subscribers that store nothing, because the publisher
+    will send it again.
+    """
 
     if TYPE_CHECKING:
         batch_octets: int = field(default=0, kw_only=True)
@@ -80,18 +84,25 @@ class ConsumeSettings:
     """Settings for consuming messages."""
 
     settle_seconds: float = 0.005
-    """Maximum time that an acknowledgement waits to be batched with others."""
+    """Seconds that an acknowledgement may wait to be batched with others.
+
+    It can wait longer while handlers keep the event loop busy.
+    """
     backoff: BackoffSettings = field(default_factory=lambda: BackoffSettings(0.2, 2.0))
     """Delays between retries. They are short because a failover takes only seconds."""
     retry_timeout: float = 300.0
     """Seconds that the store may stay unavailable before consuming fails."""
     buffer_bytes: int = 0
-    """Size of the waiting deliveries at which the consumer stops receiving until the application has taken them all.
+    """Size in bytes of the buffered deliveries at which the consumer stops reading from the Store.
 
-    Until then, `Consumer.flush` waits too. With 0, it never stops. Prefer `prefetch_bytes`, which needs no pause.
+    Reading resumes once the application has taken all of them, and `Consumer.flush` cannot finish before that. 0 means
+    no limit. Prefer `prefetch_bytes`, which limits the buffer without pausing the stream.
     """
     prefetch_bytes: int = 32 * MEBIBYTE
-    """Maximum bytes of deliveries that the application has not taken yet, plus one message. 0 means no limit."""
+    """Maximum bytes of received messages that wait for the application to read them.
+
+    The limit can be exceeded by one message. 0 means no limit.
+    """
 
     if TYPE_CHECKING:
         patience: float = field(default=0, kw_only=True)

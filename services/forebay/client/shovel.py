@@ -8,11 +8,18 @@ from forebay.pb.shovel.v1.shovel_pb2_grpc import ShovelServiceStub
 TIMEOUT = 30.0
 """Call timeout in seconds."""
 REASON_HEADER, SHOVEL_HEADER, ADDRESS_HEADER = "x-shovel-reason", "x-shovel-name", "x-shovel-address"
-"""The headers that a shovel adds to a dead letter."""
+"""Names of the headers that a shovel adds to a dead letter.
+
+They give the reason for the failure, the shovel's name and the message's original address.
+"""
 HOPS_HEADER = "x-shovel-hops"
 """The number of Shovels that a message has passed."""
 BACKLOG_UNKNOWN = frozenset({pb.SHOVEL_STATE_STARTING, pb.SHOVEL_STATE_PAUSED})
-"""States in which a shovel has not polled its source, so that its backlog and lag of 0 mean nothing."""
+"""The shovel states in which the size of the source's backlog is unknown.
+
+In these states the shovel has not polled its source. It reports 0 for its backlog and lag, but those values are
+placeholders.
+"""
 
 
 class ShovelClient(ServiceClient):

@@ -15,11 +15,14 @@ BLOCKED_SECONDS = 0.5
 
 
 def between_callbacks(handler: SignalHandler) -> SignalHandler:
-    """Wrap a signal handler that cancels a task or raises, so that it waits for the event loop's current callback.
+    """Wrap a signal handler so that it runs only after the event loop's current callback has finished.
 
-    Python can run a handler inside gRPC's callback, after that has checked that a future is not cancelled and before it
-    completes the future. gRPC then prints a traceback, and swallows any exception of the handler. A task is still
-    interrupted at once, because it may be blocked, and so is a callback that lasts until the next signal.
+    This is for handlers that cancel a task or raise an exception. Python could otherwise run the handler inside a gRPC
+    callback, between its check that a future is not cancelled and its completion of that future. gRPC would then print
+    a traceback, and swallow the handler's exception.
+
+    The handler still runs at once if the signal interrupts a task, because the task may be blocked. It also runs at
+    once if a second signal arrives before the callback has finished.
     """
     waiting = False
 
@@ -41,9 +44,10 @@ def between_callbacks(handler: SignalHandler) -> SignalHandler:
 
 
 def between_steps(handler: SignalHandler) -> SignalHandler:
-    """Like `between_callbacks`, but also wait for a task's current step, unless that is blocked.
+    """Wrap a signal handler so that it runs only after the event loop's current callback or task step.
 
-    A step runs finalizers and weak references' callbacks, in which Python prints an exception and then ignores it.
+    A task step may be running a finalizer or a weak reference's callback. If the handler raised an exception there,
+    Python would print and ignore it. If the loop stays blocked for `BLOCKED_SECONDS`, the handler interrupts it anyway.
     """
     at_once = between_callbacks(handler)
     repetition: threading.Timer | None = None

@@ -1,4 +1,4 @@
-"""Finds out whether a request of some size reaches a service, and whether its size is why it does not."""
+"""Makes test calls to find out whether a proxy refuses requests of a given size as too large."""
 
 from typing import Any
 
@@ -15,20 +15,28 @@ from forebay.runtime.grpc.status import is_from_service
 from forebay.util.sizes import KIBIBYTE
 
 OPENING_BYTES = KIBIBYTE
-"""Allowance for the request with which a stream opens, and for framing."""
+"""Bytes added to a test call's size, to allow for a real stream's opening request and for gRPC framing."""
 _UNKNOWN_FIELD = b"\xfa\xff\xff\xff\x0f"
-"""The tag of a bytes field with the highest possible number, which no request has."""
+"""The protobuf tag under which a size test sends its padding bytes.
+
+It has the highest possible field number, which no real request uses.
+"""
 
 
 async def probe_size(channel: ClientChannel, method: str, size: int) -> AioRpcError | None:
-    """Return a proxy's refusal of a call of this size, for a stream whose messages cannot travel alone."""
+    """Make a test call with `size` bytes of padding, and return the error if a proxy refuses it as too large.
+
+    Otherwise return None. This is for clients that cannot test the limit by sending the real message in a separate
+    call.
+    """
     return await confirm_refusal(channel, method, await _send_padding(channel, method, size))
 
 
 async def confirm_refusal(channel: ClientChannel, method: str, error: AioRpcError | None) -> AioRpcError | None:
-    """Return the error of a large call if a proxy has refused it, although a small one reaches the service.
+    """Return `error` if a proxy has really refused a call as too large, and otherwise None.
 
-    A proxy that cannot reach the service also answers before the upload has ended, and gRPC reports both alike.
+    A proxy that cannot reach the service also ends a call during the upload, and gRPC reports both cases in the same
+    way. To tell them apart, this makes a small test call. If that call reaches the service, the size was the cause.
     """
     if error is None or not is_proxy_refusal(error):
         return None
@@ -38,9 +46,10 @@ async def confirm_refusal(channel: ClientChannel, method: str, error: AioRpcErro
 
 
 async def _send_padding(channel: ClientChannel, method: str, size: int) -> AioRpcError | None:
-    """Call a streaming method with one request of only padding, and return the error, if there is one.
+    """Send about `size` bytes of padding to a streaming gRPC method, to test a proxy's size limit.
 
-    The service reads the request, and takes it for an empty or invalid opening, so it has no effect.
+    Returns the call's error, or None. The call has no effect, because the service treats the padding as an empty or
+    invalid first request.
     """
     padding = bytes(min(size + OPENING_BYTES, channel.send_limit - OPENING_BYTES))
     request = _UNKNOWN_FIELD + BytesValue(value=padding).SerializeToString()[1:]

@@ -1,26 +1,35 @@
-"""Recognizes a stream that keeps ending at the same age, as it does where a proxy limits the duration of a call."""
+"""Detects that a client's streams keep ending after the same duration, which suggests a proxy's timeout."""
 
 from collections import deque
 
 REPEATS = 3
 TOLERANCE = 0.1
-"""Share of the longest age by which the others may be shorter."""
+"""The relative tolerance within which recent streams count as having lasted equally long.
+
+Equal durations suggest that a proxy limits the duration of calls.
+"""
 MIN_SECONDS = 1.0
-"""A younger stream was refused rather than timed out."""
+"""Minimum seconds that a stream must have lasted for its end to be attributed to a proxy's timeout.
+
+A stream that ends sooner is assumed to have been refused.
+"""
 
 
 class StreamAges:
-    """The ages at which the latest streams of one client ended."""
+    """Records how long a client's latest streams lasted, to detect a proxy that limits the duration of calls."""
 
     def __init__(self) -> None:
         self._ages: deque[float] = deque(maxlen=REPEATS)
 
     def add(self, seconds: float) -> None:
-        """Record the end of a stream that had worked."""
+        """Record the lifetime in seconds of a gRPC stream that worked and then broke."""
         self._ages.append(seconds)
 
     def hint(self) -> dict[str, str]:
-        """Return the field for a warning that names the common age; nothing if the ages differ."""
+        """Return a `hint` log field if a proxy seems to limit the duration of calls, or else an empty dict.
+
+        The sign of such a limit is that the latest streams all lasted about equally long.
+        """
         if len(self._ages) < REPEATS or min(self._ages) < max(MIN_SECONDS, (1 - TOLERANCE) * max(self._ages)):
             return {}
         age = sum(self._ages) / REPEATS

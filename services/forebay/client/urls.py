@@ -1,4 +1,7 @@
-"""Reads an address in the form `grpc://USER:PASSWORD@HOST:PORT/VIRTUAL_HOST`. No error shows any part of it."""
+"""Parses client URLs of the form `grpc://USER:PASSWORD@HOST:PORT/VIRTUAL_HOST`.
+
+Error messages never quote the URL, because it can contain a password.
+"""
 
 from dataclasses import dataclass, field
 from urllib.parse import unquote
@@ -44,9 +47,10 @@ def parse_destination(
     password: str | None = None,
     virtual_host: str | None = None,
 ) -> Destination:
-    """Split a URL, or keep any other address. The arguments replace the parts of a URL. Raises `AddressError`.
+    """Split a URL into its address, login and virtual host. An address that is not a URL is kept as it is.
 
-    `has_tls` is false for a caller that will not encrypt its connection.
+    `username`, `password` and `virtual_host` override the corresponding parts of the URL. Pass `has_tls=False` if the
+    connection will not be encrypted, so that a `grpcs://` URL is refused. Raises `AddressError`.
     """
     if not is_url(address):
         return Destination(address, username, password, virtual_host)

@@ -21,7 +21,10 @@ from forebay.runtime.grpc.process_checks import check_native_threads
 
 SIGNALS = (signal.SIGINT, signal.SIGTERM)
 EXIT_SECONDS = 2.0
-"""Time that the program gets to exit after a forced stop. Python would wait for threads that a handler has started."""
+"""Seconds after a forced stop at which the process is ended with `os._exit`.
+
+Without this limit, Python would keep waiting for any threads that a message handler has started.
+"""
 
 
 def run_worker(
@@ -109,7 +112,10 @@ def _check_context() -> None:
 
 
 async def _run(store: Store, worker: Worker) -> SystemExit | KeyboardInterrupt | None:
-    """Return an exit request instead of raising it, which would end the shared background loop."""
+    """Run the worker, and return any `SystemExit` or `KeyboardInterrupt` instead of raising it.
+
+    Raising it would stop the event loop that the blocking clients share.
+    """
     polling = asyncio.create_task(_poll_signals())
     try:
         async with store:
@@ -127,7 +133,10 @@ async def _poll_signals() -> None:
 
 
 def _run_in_background(store: Store, worker: Worker) -> SystemExit | KeyboardInterrupt | None:
-    """Use the loop of the blocking clients, which a plain handler is likely to call too."""
+    """Run the worker on the background event loop of the blocking clients, and wait until it ends.
+
+    That loop is used because a non-async handler is likely to call blocking clients, such as `SyncStore`.
+    """
     future = asyncio.run_coroutine_threadsafe(_run(store, worker), LOOP.get())
     try:
         while not future.done():
@@ -168,9 +177,10 @@ def _stopped_by_signals(worker: Worker) -> Iterator[None]:
 
 
 def _restore_sigterm_in_children(own: SignalHandler, previous: SignalHandler | int) -> None:
-    """Let SIGTERM end a forked process, even one that is blocked in native code, where no handler in Python runs.
+    """Make forked child processes restore the `previous` SIGTERM handler, so that SIGTERM can end them.
 
-    The signal is blocked during the fork, because Python discards those that a child has caught before its hooks run.
+    The worker's `own` handler is written in Python, so it would not run while a child is blocked in native code.
+    SIGTERM is blocked during the fork, because Python discards signals that a child receives before its fork hooks run.
     """
     forking = threading.local()
 

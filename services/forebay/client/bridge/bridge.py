@@ -48,21 +48,24 @@ class BridgeCounters:
     """Counts of forwarded and dropped samples."""
 
     outward: int = 0
-    """Forwarded to zenoh."""
+    """Number of samples forwarded from the conduit network to zenoh."""
     inward: int = 0
-    """Forwarded from zenoh."""
+    """Number of samples forwarded from zenoh to the conduit network."""
     unnamed: int = 0
-    """Dropped because the URI or key has no equivalent on the other side."""
+    """Number of samples dropped because their conduit URI has no zenoh key, or their zenoh key has no URI."""
     away: int = 0
-    """Dropped because zenoh was not connected, or because the bridge stopped first."""
+    """Number of conduit samples dropped because zenoh was disconnected, or because the bridge was stopping."""
     refused: int = 0
-    """Dropped because they were too large for the peers."""
+    """Number of samples from zenoh that were dropped because they were too large for the conduit peers."""
     deleted: int = 0
-    """Zenoh deletions, which have no equivalent in conduit."""
+    """Number of zenoh delete messages that were dropped, because the conduit protocol has no deletions."""
     unmatched: int = 0
-    """Samples from zenoh that no conduit peer subscribed to. They also count as forwarded."""
+    """Number of samples from zenoh that had no subscriber among the conduit peers. They are included in `inward`."""
     lost: int = 0
-    """Samples from zenoh that a conduit peer had not taken when it closed or its session ended."""
+    """Number of samples from zenoh that were lost on the way to a conduit peer.
+
+    The peer had not accepted them when it closed or its session ended.
+    """
 
     @property
     def dropped(self) -> int:
@@ -89,14 +92,14 @@ class Bridge:
     def __init__(self, settings: BridgeSettings, node: ConduitNodeSettings, session: ZenohSettings) -> None:
         self.counters = BridgeCounters()
         self._stranded = 0
-        """Samples that were unmatched because no conduit peer was connected."""
+        """Number of samples from zenoh that were not delivered because the bridge had no connected conduit peer."""
         self._settings = settings
         self._mapper = KeyMapper(settings.prefix)
         self._tag = blake2b(f"forebay bridge {settings.network}".encode(), digest_size=NETWORK_TAG_BYTES).digest()
         self.node = Node(replace(node, peer_id=self._tag + os.urandom(RANDOM_ID_BYTES)), on_loss=self._count_loss)
         handlers = [
-            (self._mapper.to_key_expression(each), partial(self._forward_to_conduit, self._key_converter(each)))
-            for each in settings.inward
+            (self._mapper.to_key_expression(pattern), partial(self._forward_to_conduit, self._key_converter(pattern)))
+            for pattern in settings.inward
         ]
         self.zenoh = ZenohSession(session, self._tag, handlers, settings.waiting_samples)
         self._stopping = asyncio.Event()
@@ -108,9 +111,9 @@ class Bridge:
             OSError: The node cannot open its sockets.
         """
         async with self.node:
-            subscriptions = [self.node.subscribe(each, self._forward_to_zenoh) for each in self._settings.outward]
+            subscriptions = [self.node.subscribe(pattern, self._forward_to_zenoh) for pattern in self._settings.outward]
             work = (self.zenoh.run(), self._log_drops(), self._until_stopped())
-            tasks = [asyncio.create_task(each) for each in work]
+            tasks = [asyncio.create_task(job) for job in work]
             try:
                 ended, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
                 for task in ended:
@@ -126,7 +129,7 @@ class Bridge:
                         await self._drop_rest(subscription)
 
     def stop(self) -> None:
-        """Make `run` hand over the samples that the bridge has taken, and then return."""
+        """Make `run` forward the samples that the bridge has already received, and then return."""
         self._stopping.set()
 
     async def _until_stopped(self) -> None:
@@ -134,7 +137,11 @@ class Bridge:
         await hand_over(self.node.finish_callbacks(), self.node.settings.close_timeout)
 
     async def _drop_rest(self, subscription: Subscription) -> None:
-        """Leave the subscription open, or the node would acknowledge the samples that it has refused."""
+        """Discard a conduit subscription's unread samples, and count them as dropped.
+
+        The subscription is left open on purpose. While it is full, the node leaves new samples unacknowledged. Closing
+        it would make the node acknowledge those samples, although they were never forwarded.
+        """
         while subscription.unread:
             delivery = await anext(subscription)
             self.counters.away += len(delivery.payloads)
@@ -143,7 +150,10 @@ class Bridge:
         self.counters.lost += loss.count
 
     async def _forward_to_zenoh(self, delivery: Delivery) -> None:
-        """Publish a delivery to zenoh. Without a connection it is dropped, so that conduit is not blocked."""
+        """Publish a batch of conduit samples to zenoh.
+
+        If zenoh is not connected, the samples are dropped, so that conduit publishers are not blocked.
+        """
         if delivery.peer_id.startswith(self._tag):
             return
         key, count = self._mapper.to_key(delivery.uri) if delivery.uri else None, len(delivery.payloads)
@@ -158,10 +168,10 @@ class Bridge:
             self.counters.away += count - sent
 
     async def _forward_to_conduit(self, to_uri: KeyConverter, samples: Sequence[zenoh.Sample]) -> None:
-        """Write zenoh samples to conduit, blocking zenoh while the window is full."""
+        """Publish samples from zenoh to conduit. While conduit's send window is full, this blocks zenoh."""
         for key, run in groupby(samples, lambda sample: str(sample.key_expr)):
             uri, found = to_uri(key), list(run)
-            payloads = [each.payload.to_bytes() for each in found if each.kind == zenoh.SampleKind.PUT]
+            payloads = [item.payload.to_bytes() for item in found if item.kind == zenoh.SampleKind.PUT]
             self.counters.deleted += len(found) - len(payloads)
             if uri is None:
                 self.counters.unnamed += len(payloads)
@@ -202,10 +212,10 @@ class Bridge:
             await self._write(uri, [payload])
 
     def _key_converter(self, pattern: str) -> KeyConverter:
-        """Return a cached function from key to URI.
+        """Return a caching function that converts a zenoh key to a conduit URI.
 
-        It returns None for a key without a URI, and "" for one that does not match `pattern`. The latter occurs because
-        the key expression can be wider than the pattern.
+        The function returns None if the key has no URI, and "" if the URI does not match `pattern`. A mismatch can
+        occur because the subscribed zenoh key expression may match more than the pattern does.
         """
         matcher, mapper = Pattern(pattern), self._mapper
 
@@ -217,7 +227,7 @@ class Bridge:
         return to_uri
 
     async def _log_drops(self) -> None:
-        """Log the counters when samples were dropped."""
+        """Periodically check whether the bridge has dropped more samples, and log its counters if it has."""
         reported = 0
         while True:
             await asyncio.sleep(CHECK_INTERVAL)

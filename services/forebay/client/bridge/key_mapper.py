@@ -10,10 +10,13 @@ _WILDCARDS = re.compile(r"[*?]+")
 
 
 class KeyMapper:
-    """Converts between URIs and keys. A key with characters that are invalid in a URI has no URI."""
+    """Converts between conduit URIs and zenoh keys.
+
+    A zenoh key cannot be converted if it has characters that are invalid in a URI.
+    """
 
     def __init__(self, prefix: str = "") -> None:
-        """`prefix` is the common prefix of all keys, without a trailing slash."""
+        """Create a mapper whose zenoh keys all begin with `prefix`, which has no trailing slash."""
         self._prefix = f"{prefix}/" if prefix else ""
 
     def to_key(self, uri: str) -> str | None:
@@ -21,14 +24,17 @@ class KeyMapper:
         return None if is_pattern(uri) else self._prefix + uri[1:]
 
     def to_uri(self, key: str) -> str | None:
-        """Return the URI of a key, or None if it has none."""
+        """Convert a zenoh key to a conduit URI. Returns None if the key lacks the prefix or gives no valid URI."""
         if not key.startswith(self._prefix):
             return None
         uri = f"/{key[len(self._prefix) :]}"
         return None if is_pattern(uri) or uri_error(uri) else uri
 
     def to_key_expression(self, pattern: str) -> str:
-        """Return a key expression that covers the keys of all URIs matching a pattern, and possibly more."""
+        """Convert a conduit URI pattern to a zenoh key expression.
+
+        The expression matches the key of every URI that the pattern matches. It may match additional keys.
+        """
         parts = []
         for part in pattern.removeprefix("/").split("/"):
             if part != "**" and "**" in part:

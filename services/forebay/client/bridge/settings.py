@@ -36,7 +36,7 @@ class BridgeSettings:
     prefix: str = ""
     """Optional prefix of the zenoh keys, such as `plant/conduit`."""
     conduit: int = 0
-    """Number of the conduit that samples from zenoh are written to."""
+    """The number of the conduit (an ordered channel for samples) on which the bridge publishes zenoh's samples."""
     waiting_samples: int = 16384
     """Maximum zenoh samples queued per pattern before zenoh is blocked."""
 
@@ -60,7 +60,7 @@ class ZenohSettings:
     file: Path | None = None
     """A zenoh configuration file in JSON5."""
     mode: str = ""
-    """`peer` or `client`."""
+    """The zenoh mode: `peer` or `client`."""
     connect: tuple[str, ...] = ()
     """Endpoints to connect to, such as `tcp/router.example.com:7447`."""
     listen: tuple[str, ...] = ()
@@ -71,7 +71,10 @@ class ZenohSettings:
 
 
 def _wrap_strings(settings: object, *names: str) -> None:
-    """Take a single string for a tuple of one, instead of for its characters."""
+    """Convert each named field that holds a single string to a tuple, so that it is not iterated as characters.
+
+    An empty string becomes an empty tuple.
+    """
     for name in names:
         if isinstance(value := getattr(settings, name), str):
             object.__setattr__(settings, name, (value,) if value else ())

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from forebay.client.bridge.settings import ZenohSettings
 
     SampleHandler = Callable[[Sequence[zenoh.Sample]], Awaitable[None]]
-    """Processes samples in order, waiting while there is no capacity for them."""
+    """An async callback that processes a batch of zenoh samples in order. It waits if it has no room for them."""
 
 MAX_BATCH = 256
 """Maximum samples per handler call."""
@@ -39,10 +39,11 @@ class ZenohSession:
     def __init__(
         self, settings: ZenohSettings, tag: bytes, handlers: Sequence[tuple[str, SampleHandler]], waiting: int
     ) -> None:
-        """`tag` is attached to published samples, and received samples that carry it are ignored.
+        """Validate the settings, and prepare a zenoh session that `run` opens.
 
-        `handlers` pairs key expressions with callbacks, and `waiting` is the queue size of each. Raises
-        `BridgeSettingError`.
+        `tag` is attached to published samples, and received samples that carry it are ignored. `handlers` pairs each
+        key expression to subscribe to with its callback. `waiting` is the queue size of each subscription, in samples.
+        Raises `BridgeSettingError`.
         """
         configuration(settings)
         self._settings = settings
@@ -71,10 +72,11 @@ class ZenohSession:
             await self._serve(session)
 
     def put(self, key: str, payloads: Sequence[bytes]) -> int:
-        """Publish samples, blocking while zenoh is congested, and return how many were sent.
+        """Publish samples to zenoh, and return how many were sent.
 
-        Without a connection, zenoh accepts and discards samples, so the count is 0 unless there is one both before and
-        afterwards. Do not call this on the event loop thread.
+        The call blocks while zenoh is congested, so do not make it on the event loop's thread. A disconnected zenoh
+        session silently discards samples. The result is therefore 0 unless the session is connected both before and
+        after publishing.
         """
         session, block, remote = self._session, zenoh.CongestionControl.BLOCK, zenoh.Locality.REMOTE
         if session is None:
@@ -93,7 +95,7 @@ class ZenohSession:
         return await undo_if_cancelled(opening, lambda: asyncio.to_thread(opening.result().close))
 
     async def _serve(self, session: zenoh.Session) -> None:
-        """Read until the session closes or the task is cancelled."""
+        """Pass the zenoh session's samples to the handlers until the session closes or the task is cancelled."""
         tasks = [asyncio.create_task(self._read(session, key, handle)) for key, handle in self._handlers]
         tasks.append(asyncio.create_task(_closed(session)))
         self._session = session
@@ -124,7 +126,10 @@ class ZenohSession:
                 await handle(foreign)
 
     def _is_foreign(self, sample: zenoh.Sample) -> bool:
-        """Return whether a sample did not come from a bridge of the same network."""
+        """Return whether a zenoh sample should be forwarded to conduit.
+
+        It should not if it came from a bridge of the same conduit network, which would create a loop.
+        """
         attachment = sample.attachment
         return attachment is None or attachment.to_bytes() != self._tag
 
@@ -152,7 +157,7 @@ def configuration(settings: ZenohSettings) -> zenoh.Config:
 
 
 def _received(subscriber: zenoh.Subscriber[zenoh.handlers.Handler[zenoh.Sample]]) -> list[zenoh.Sample]:
-    """Wait for a sample and return all available ones, or an empty list once the session is closed."""
+    """Wait for a sample and return up to `MAX_BATCH` of them, or an empty list once the session is closed."""
     batch: list[zenoh.Sample] = []
     with suppress(zenoh.ZError):
         batch.append(subscriber.recv())

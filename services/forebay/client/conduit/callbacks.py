@@ -18,7 +18,7 @@ log = LibraryLogger(__name__)
 
 
 class Callbacks:
-    """One task for each subscription that has a callback."""
+    """Runs the sample callbacks of an embedded node, with one asyncio task per subscription."""
 
     def __init__(self) -> None:
         self._tasks: dict[Subscription, asyncio.Task[None]] = {}
@@ -26,8 +26,8 @@ class Callbacks:
 
     @property
     def busy(self) -> bool:
-        """Whether a callback is running, or has samples waiting."""
-        return bool(self._running) or any(each.unread for each in self._tasks)
+        """Whether any subscription's callback is running, or has samples waiting for it."""
+        return bool(self._running) or any(subscription.unread for subscription in self._tasks)
 
     def start(self, callback: Callback, subscription: Subscription) -> None:
         """Call `callback` for each delivery. An exception is logged and does not stop later deliveries."""
@@ -36,7 +36,7 @@ class Callbacks:
         task.add_done_callback(lambda _: self._tasks.pop(subscription))
 
     def cancel(self) -> None:
-        """Stop all callbacks, and log the samples of those that were running."""
+        """Cancel all callback tasks, and log how many samples each interrupted callback was handling."""
         for delivery in self._running.values():
             problem = f"the callback for {delivery.uri or delivery.rid} had not returned"
             remedy = "leave the node's block normally, with a close_timeout that is long enough"
@@ -45,7 +45,7 @@ class Callbacks:
             task.cancel()
 
     async def ended(self) -> None:
-        """Wait for the callbacks after `cancel`."""
+        """Wait until the callback tasks have exited. Call `cancel` first."""
         await asyncio.gather(*self._tasks.values(), return_exceptions=True)
 
     async def _run(self, callback: Callback, subscription: Subscription) -> None:

@@ -1,4 +1,7 @@
-"""The handle of a resource, selection, binding or liveliness token of an embedded node."""
+"""Defines `Declaration`, with which an application withdraws something that its embedded node has declared.
+
+Examples are a resource (a URI with a numeric ID) and a liveliness token.
+"""
 
 from __future__ import annotations
 
@@ -9,11 +12,14 @@ if TYPE_CHECKING:
 
 
 class Declaration:
-    """A declaration that lasts until it is closed or the node closes."""
+    """A handle for something that a conduit node has announced to its peers, such as a resource.
+
+    The announcement stays in effect until this handle or the node is closed.
+    """
 
     def __init__(self, rid: int, withdraw: Callable[[], None]) -> None:
         self.rid = rid
-        """The ID to publish or subscribe with. For a token, its number."""
+        """The resource ID to publish or subscribe with. For a liveliness token, it is the token's numeric ID."""
         self._withdraw: Callable[[], None] | None = withdraw
 
     def close(self) -> None:

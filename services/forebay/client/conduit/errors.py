@@ -19,11 +19,14 @@ class NodeClosedError(ConduitError):
 
 
 class ResourceRefusedError(ConduitError):
-    """A resource could not be defined. The message has the reason."""
+    """The definition of a conduit resource (a URI with a numeric ID) was refused. The error text says why."""
 
 
 class ExpiredError(ConduitError):
-    """The deadline passed while the window was full. Only the first `written` samples of the write were sent."""
+    """A write timed out while it waited for space in the publisher's send window.
+
+    The attribute `written` says how many samples from the start of the write were sent.
+    """
 
     def __init__(self, written: int, expired: int) -> None:
         super().__init__(

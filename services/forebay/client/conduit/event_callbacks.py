@@ -1,4 +1,7 @@
-"""Awaits what an embedded node's `on_peer`, `on_declaration` and `on_loss` return, because its core cannot wait."""
+"""Awaits the results of an embedded node's async event callbacks, because the protocol core cannot wait for them.
+
+The callbacks are `on_peer`, `on_declaration` and `on_loss`.
+"""
 
 import asyncio
 from collections import deque
@@ -11,7 +14,10 @@ log = LibraryLogger(__name__)
 
 
 class EventCallbacks:
-    """Awaits one result at a time, so that the application sees the events in their order."""
+    """Awaits the coroutines that a node's event callbacks return, one at a time.
+
+    The application therefore sees the events in order.
+    """
 
     def __init__(self) -> None:
         self._waiting: deque[object] = deque()
@@ -23,14 +29,17 @@ class EventCallbacks:
         return self._task is not None and not self._task.done()
 
     def follow(self, result: object) -> None:
-        """Await a callback's result if it needs that. An exception is logged."""
+        """Take the return value of an application's event callback, and queue it if it must be awaited.
+
+        An exception from awaiting it is logged.
+        """
         if needs_await(result):
             self._waiting.append(result)
             if not self.busy:
                 self._task = asyncio.create_task(self._run(), name="conduit: events")
 
     async def close(self, seconds: float) -> None:
-        """Give the callbacks time to finish, and then cancel and log the rest."""
+        """Wait up to `seconds` for the queued event callbacks, then cancel the unfinished ones and log their number."""
         if self._task and self.busy:
             await asyncio.wait([self._task], timeout=seconds)
         problem = "on_peer, on_declaration or on_loss had not handled these events"

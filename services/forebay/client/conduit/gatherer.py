@@ -1,4 +1,4 @@
-"""Gathers a publisher's consecutive small writes, so that the protocol core handles them as one."""
+"""Combines a publisher's consecutive small writes into one write to the protocol engine."""
 
 from __future__ import annotations
 
@@ -15,17 +15,28 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.transport.node_runtime import NodeRuntime
 
 MAX_SECONDS = 0.001
-"""Writes are gathered only if they follow each other within this time, and only for this long."""
+"""Time limit in seconds for combining a publisher's small writes.
+
+Two writes are combined only if they are less than this far apart. The buffer also accepts samples for only this long.
+"""
 MAX_SAMPLE_BYTES = 512
-"""Larger samples fill a datagram too soon to wait for others."""
+"""Size in bytes of the largest sample that is buffered to be written together with others.
+
+Larger samples fill a datagram quickly, so delaying them is not worthwhile.
+"""
 UNKNOWN = -1
-"""The capacity before the first gathered write. A program that waits for replies never needs it."""
+"""Sentinel meaning that the free space in the send window has not been queried yet.
+
+The query is put off until a write is about to be buffered. A program that waits for a reply after each write has no
+buffered writes, so it avoids the query's cost.
+"""
 
 
 class Gatherer:
-    """Holds the samples of one publisher that are certain to fit into its windows.
+    """Buffers one publisher's small samples, so that they can be written together.
 
-    That stays true only while nothing else happens to the node, so call `flush` before any other use of the core.
+    It buffers only as much as fits into the publisher's send windows. Other activity of the node can use up that space.
+    Therefore, call `flush` before anything else uses the protocol engine.
     """
 
     __slots__ = ("_bytes", "_largest", "_last", "_publisher", "_runtime", "_samples", "_until")
@@ -33,15 +44,15 @@ class Gatherer:
     def __init__(self, runtime: NodeRuntime) -> None:
         self._runtime = runtime
         self._publisher = -1
-        """The publisher whose writes are being gathered, or -1."""
+        """ID of the publisher whose writes are being buffered and combined, or -1 for none."""
         self._samples: list[bytes] = []
         self._bytes = self._largest = 0
         self._until = -inf
         self._last = -1, -inf
-        """Publisher and time of the latest write that was not gathered."""
+        """Publisher ID and time of the latest write that was sent directly instead of being buffered."""
 
     def add(self, publisher: int, samples: Sequence[bytes]) -> bool:
-        """Gather a write and return True, or return False if it has to go to the core."""
+        """Buffer a write's samples and return True, or return False if the caller must write them directly."""
         if publisher != self._publisher or monotonic() > self._until:
             return False
         free = self._bytes
@@ -57,11 +68,14 @@ class Gatherer:
         return True
 
     def is_gathering(self, publisher: int) -> bool:
-        """Return whether samples of a publisher are waiting here."""
+        """Return whether this buffer currently has unwritten samples of the publisher."""
         return publisher == self._publisher and bool(self._samples)
 
     def written(self, publisher: int, *, in_burst: bool) -> None:
-        """Record a write that went to the core, and gather the next ones if it is not a lone one."""
+        """Record that a publisher has written samples without this buffer.
+
+        If the publisher is writing in quick succession, start buffering its next writes.
+        """
         now = monotonic()
         (last, at), self._last = self._last, (publisher, now)
         if not (in_burst or (last == publisher and now - at < MAX_SECONDS)):
@@ -72,14 +86,17 @@ class Gatherer:
         asyncio.get_running_loop().call_soon(self.flush)
 
     def flush(self) -> None:
-        """Write the gathered samples, and stop gathering."""
+        """Write the buffered samples to the protocol engine, and stop buffering."""
         publisher, self._publisher = self._publisher, -1
         if self._samples:
             samples, self._samples = self._samples, []
             self._runtime.write(publisher, samples)
 
     def _ask_capacity(self) -> bool:
-        """Set the limits to what the publisher can write without waiting, and return whether it can write at all."""
+        """Set the buffer's size limit to the free space in the publisher's send window.
+
+        Returns False if the window is full.
+        """
         count, nbytes, largest = self._runtime.core.write_capacity(self._publisher, monotonic())
         if count:
             # Each sample takes at least its header, so one limit covers both.

@@ -60,16 +60,19 @@ OFFERED = (
     | Extra.FRAGMENT_RUNS
     | Extra.LOSSES
 )
-"""The extensions that every embedded node offers."""
+"""The protocol extensions that every embedded node offers to its peers."""
 PEER_ID_BYTES = 16
 REASSEMBLY_BYTES = 8 << 20
-"""Minimum reassembly memory per peer."""
+"""Lower bound in bytes on the memory limit for reassembling one peer's fragmented samples."""
 
 
 class Node:
-    """A conduit node that runs inside this process and talks to Forebay and zhe peers. Use it with `async with`.
+    """A conduit publish/subscribe node that runs inside this process.
 
-    The three callbacks run on the event loop, and must not block it. Async ones run one at a time, in event order.
+    Use it with `async with`. Its peers can be other Forebay nodes, or devices that use the C library zhe.
+
+    The callbacks `on_peer`, `on_declaration` and `on_loss` run on the event loop, and must not block it. Async
+    callbacks run one at a time, in event order.
 
     Args:
         settings: Addresses, peers and limits.
@@ -102,18 +105,21 @@ class Node:
         self._listener = NodeListener(self._publishers, on_peer, on_declaration, on_loss)
         self._listener.on_subscriber = self._unspill_all
         self._reported = 0
-        """Lost samples for which `drained` has raised an error."""
+        """Number of lost samples that the method `drained` has already reported to the application.
+
+        `drained` raises `SamplesLostError` only for losses beyond this number.
+        """
         self._unmatched_before = 0
-        """Unmatched samples of the publishers that are closed."""
+        """Number of samples that reached no subscriber, summed over the publishers that are already closed."""
         self._unmatched_warning = UnmatchedWarning()
         self._discovery: Discovery
         core = core_settings(settings, self.peer_id, all_declarations=on_declaration is not None)
         self._runtime = NodeRuntime(core, settings.transport, self._listener)
         self.gatherer = Gatherer(self._runtime)
-        """Internal: used by `Publisher`."""
+        """Internal: the buffer in which `Publisher` combines consecutive small writes."""
         self._runtime.engine.prepare = self._runtime.participant.prepare = self.gatherer.flush
         self._subscriptions: WeakKeyDictionary[Subscription, Callable[[], object]] = WeakKeyDictionary()
-        """The subscriptions, also closed ones, each with the function that warns of its unread samples."""
+        """All subscriptions, even closed ones, each with a function that warns of its unread samples."""
         self._callbacks = Callbacks()
         self._open = False
 
@@ -158,11 +164,11 @@ class Node:
             await clean_up(self._close(events_deadline))
 
     def stop_intake(self) -> None:
-        """Take no more samples from peers, which report them as lost. Internal."""
+        """Stop accepting samples from peers. The sending peers report the refused samples as lost. Internal."""
         self._runtime.core.reception.is_closing = True
 
     async def finish_callbacks(self) -> None:
-        """Take no more samples from peers, and wait until the callbacks have handled the others. Internal."""
+        """Stop accepting samples, and wait until the callbacks have handled those already received. Internal."""
         self.stop_intake()
         await until(self._have_callbacks_finished)
 
@@ -172,14 +178,20 @@ class Node:
         return not (self._callbacks.busy or self._listener.callbacks.busy)
 
     def _take(self, subscription: Subscription, delivery: Delivery) -> int:
-        """Queue samples. A closing node takes only its own, which one callback may have written for another."""
+        """Add a delivery's samples to a subscription's queue, and return how many were added.
+
+        While the node is closing, samples from peers are refused. Samples that this node has published itself are still
+        accepted, because one subscription's callback may publish to another subscription.
+        """
         if self._runtime.core.reception.is_closing and delivery.peer_id != self.peer_id:
             return 0
         return subscription.take(delivery)
 
     async def _deliver(self) -> None:
         self.gatherer.flush()
-        await self.until(lambda: not any(each.aside and each.matched for each in self._publishers.values()))
+        await self.until(
+            lambda: not any(publisher.aside and publisher.matched for publisher in self._publishers.values())
+        )
         await self._runtime.engine.drained()
 
     def _end_declarations(self) -> None:
@@ -222,7 +234,10 @@ class Node:
 
     @property
     def participant(self) -> Participant:
-        """The lower-level API, for queries and pulls. Call `advance` after using it."""
+        """The node's low-level protocol API, which is needed to send queries and to pull samples.
+
+        After using it, call `advance` to send the resulting datagrams.
+        """
         self.gatherer.flush()
         return self._runtime.participant
 
@@ -247,7 +262,10 @@ class Node:
         return self._runtime.core.reception.reassembly.broken
 
     def advance(self) -> None:
-        """Send pending datagrams and reschedule the timers. Call this after using `participant`."""
+        """Send the pending datagrams and reschedule the protocol timers.
+
+        Call this after each direct use of the low-level protocol API, `participant`.
+        """
         self._runtime.advance()
 
     async def until(self, condition: Callable[[], object]) -> None:
@@ -266,20 +284,22 @@ class Node:
                 await changes.wait()
 
     async def drained(self) -> None:
-        """Wait until all peers have acknowledged everything written so far. Spilled samples wait for a subscriber.
+        """Wait until all peers have acknowledged all samples written so far.
 
-        Other samples without one only cause a warning in the log. To know that samples are stored, use `deliver`.
+        If samples are in a publisher's spill buffer, this also waits until they have a subscriber. Any other sample
+        without a subscriber only causes a warning in the log. To know that samples are stored, use `deliver`.
 
         Raises:
-            SamplesLostError: Since the previous call, samples were lost, or missed a durable subscription that is away.
+            SamplesLostError: Since the previous call, samples were lost, or did not reach a durable subscription whose
+                node is disconnected.
             NodeClosedError: The node is not open.
         """
         self._check_open()
         reported = self._reported
-        await self.until(lambda: not (self._open and any(each.aside for each in self._publishers.values())))
+        await self.until(lambda: not (self._open and any(publisher.aside for publisher in self._publishers.values())))
         self._check_open()
         await self._runtime.engine.drained()
-        unmatched = sum(each.unmatched for each in self._publishers.values())
+        unmatched = sum(publisher.unmatched for publisher in self._publishers.values())
         self._unmatched_warning.check(self._unmatched_before + unmatched)
         self._reported = self.lost_samples
         if self._reported > reported:
@@ -329,7 +349,7 @@ class Node:
         return declaration
 
     def selection(self, pattern: str, *, globally: bool = False) -> Declaration:
-        """Bind an ID to a URI pattern.
+        """Declare a selection, which is a numeric ID that stands for a URI pattern.
 
         Args:
             pattern: A pattern such as `/plant/*/temp`.
@@ -347,7 +367,7 @@ class Node:
         return self._declared(self.participant.forget_selection, sid)
 
     def binding(self, rid: int, *, globally: bool = False) -> Declaration:
-        """Declare an additional ID for the URI of a resource or selection.
+        """Declare a binding: an additional numeric ID for a URI or URI pattern that already has an ID.
 
         Args:
             rid: The ID of the resource or selection.
@@ -365,7 +385,9 @@ class Node:
         return self._declared(self.participant.forget_selection, sid)
 
     def token(self, uri: str) -> Declaration:
-        """Declare a liveliness token. Peers see it after the subscriptions that were declared before it.
+        """Declare a liveliness token, which shows peers that this node is reachable.
+
+        Peers learn of the node's earlier subscriptions before they see the token.
 
         Args:
             uri: The token's URI.
@@ -400,7 +422,7 @@ class Node:
             congestion: Policy for samples that do not fit into the transmit window.
             deadline: Seconds that samples wait for window space, with `Congestion.BLOCK`.
             conduit: Number of the multicast conduit to send on.
-            switching: Whether to use a peer's unicast conduit while that peer is the only subscriber.
+            switching: Whether to switch from multicast to unicast while only one peer subscribes.
             history: Number of recent reliable samples to retain for late subscribers.
 
         Returns:
@@ -445,8 +467,9 @@ class Node:
             callback: Called with one delivery at a time. A coroutine function runs on the event loop. Any other
                 callable runs on a thread and may block. Exceptions are logged.
             history: Number of recent samples per resource to request from publishers that retain them.
-            guard: Pairs of publisher and payload size. Samples are then delivered one at a time, and only when all of
-                those writes fit into their transmit windows, so a handler that makes them at once never has to wait.
+            guard: The writes that your handler makes for each sample, as pairs of publisher and payload size. Samples
+                are then delivered one at a time, and only when all those writes fit into their transmit windows. A
+                handler that writes immediately therefore never has to wait.
 
         Returns:
             The subscription. Without a callback, iterate over it with `async for`.
@@ -472,7 +495,8 @@ class Node:
     def close_session(self, reason: str, *, peer_id: bytes | None = None, address: Any = None) -> None:
         """Close the session with a peer.
 
-        With `peer_id`, publishers also stop waiting for the peer's absent durable subscriptions. That needs no session.
+        Publishers can keep waiting for the durable subscriptions of a peer that has disconnected. Passing `peer_id`
+        also ends that wait, even if there is no session with the peer.
 
         Args:
             reason: Text for the peer event.
@@ -487,21 +511,24 @@ class Node:
         self._runtime.close_session(reason, peer_id=peer_id, address=address)
 
     async def pause(self, number: int) -> None:
-        """Pause between a publisher's writes. Internal: use `Publisher.write`."""
+        """Let other tasks run between two writes of a publisher.
+
+        If a low-latency peer is falling behind, also wait briefly for it. Internal: use `Publisher.write`.
+        """
         await self._runtime.engine.pause(number)
 
     def write(self, number: int, samples: Sequence[bytes]) -> Write:
-        """Write samples for a publisher. Internal: use `Publisher.write`."""
+        """Write samples for the publisher with the ID `number`. Internal: use `Publisher.write`."""
         self._check_open()
         return self._runtime.write(number, samples)
 
     def gather(self, number: int, *, in_burst: bool) -> None:
-        """Gather a publisher's next writes if they follow closely. Internal: used by `Publisher`."""
+        """Start combining a publisher's writes if they come in quick succession. Internal: used by `Publisher`."""
         if self._open and self._discovery.finished:
             self.gatherer.written(number, in_burst=in_burst)
 
     async def written(self, write: Write) -> None:
-        """Wait until no sample of a write is pending. Internal: used by `Publisher`."""
+        """Wait until no sample of `write` still waits for space in a send window. Internal: used by `Publisher`."""
         await self._runtime.written(write)
 
     async def discovered(self, congestion: Congestion = Congestion.BLOCK, deadline: float = inf) -> None:
@@ -514,17 +541,20 @@ class Node:
         return self.participant.is_matched(number)
 
     def audience(self, number: int) -> Audience:
-        """Return who would get a publisher's samples. Internal: use `Publisher.obstacle`."""
+        """Describe the subscribers that would get a publisher's samples now. Internal: use `Publisher.obstacle`."""
         self._check_open()
         self.gatherer.flush()
         return self._runtime.audience(number)
 
     def is_reliable(self, number: int) -> bool:
-        """Return whether a publisher's samples are acknowledged. Internal: used by `Publisher`."""
+        """Return whether a publisher requires peers to acknowledge its samples. Internal: used by `Publisher`."""
         return self._runtime.core.publisher(number).settings.reliable
 
     async def settled(self, number: int, position: int | None = None) -> int:
-        """Wait until the connected peers have answered a publisher's samples, and return all its losses. Internal."""
+        """Wait until the connected peers have acknowledged or refused a publisher's samples.
+
+        Returns the total number of samples that the publisher has lost so far. Internal.
+        """
         self._check_open()
         counters, publisher = self._runtime.core.publisher(number), self._publishers[number]
         await self.until(lambda: not (self._open and publisher.aside))
@@ -537,7 +567,10 @@ class Node:
         return counters.lost
 
     def unspill(self, number: int, samples: Sequence[bytes]) -> int:
-        """Write spilled samples and return how many were consumed. Internal: used by `Publisher`."""
+        """Move samples from a publisher's overflow buffer to its send window.
+
+        Returns how many of them the publisher can remove from the buffer. Internal: used by `Publisher`.
+        """
         publisher = self._runtime.core.publisher(number)
         dropped = publisher.dropped
         consumed = self._runtime.core.unspill(number, samples, time.monotonic())
@@ -546,7 +579,10 @@ class Node:
         return consumed
 
     def spill_ended(self, number: int) -> None:
-        """Resume direct writes for a publisher. Internal: used by `Publisher`."""
+        """Record that a publisher's overflow buffer is empty.
+
+        Its new samples can then go straight to its send window again. Internal: used by `Publisher`.
+        """
         self._runtime.core.spill_ended(number)
 
     def forget_publisher(self, number: int) -> None:
@@ -560,7 +596,7 @@ class Node:
         self.advance()
 
     def _drop_publisher(self, number: int) -> None:
-        """Take its number from a removed publisher, which would otherwise write as the next one that gets it."""
+        """Forget a removed publisher and invalidate its numeric ID, which the next publisher may reuse."""
         publisher = self._publishers.pop(number)
         publisher.detach()
         self._unmatched_before += publisher.unmatched
@@ -576,17 +612,20 @@ class Node:
     def _unspill_all(self) -> None:
         if self._open:
             self.gatherer.flush()
-            for publisher in [each for each in self._publishers.values() if each.aside]:
+            for publisher in [other for other in self._publishers.values() if other.aside]:
                 self._listener.capacity_available(publisher.number)
             self.advance()
 
     def _admits(self, guard: Sequence[tuple[Publisher, int]]) -> bool:
-        writes = [(each.number, size) for each, size in guard if self._publishers.get(each.number) is each]
+        writes = [(writer.number, size) for writer, size in guard if self._publishers.get(writer.number) is writer]
         self.gatherer.flush()
         return self._runtime.core.admits(tuple(writes))
 
     def _declared(self, forget: Callable[[int, float], None], number: int) -> Declaration:
-        """Send a new declaration to the peers and return its handle."""
+        """Send a new declaration, such as a resource or liveliness token, to the peers.
+
+        Returns a handle whose `close` withdraws it by calling `forget`.
+        """
 
         def withdraw() -> None:
             if self._open:
@@ -603,14 +642,14 @@ class Node:
             self.advance()
 
     def _check_open(self) -> None:
-        """Raise `NodeClosedError`, or make the core ready for a call."""
+        """Raise `NodeClosedError` if the node is not open. Otherwise, flush the buffer of combined small writes."""
         if not self._open:
             raise NodeClosedError("the node is not open: use it within `async with`")
         self.gatherer.flush()
 
 
 def core_settings(settings: ConduitNodeSettings, peer_id: bytes, *, all_declarations: bool = False) -> NodeSettings:
-    """Convert the public settings to the settings of the protocol core."""
+    """Convert the application's `ConduitNodeSettings` to the `NodeSettings` of the protocol implementation."""
     offered = OFFERED
     if settings.largest_sample:
         offered |= Extra.FRAGMENTS

@@ -32,7 +32,7 @@ class ConduitNodeSettings:
     listen: str = DEFAULT_LISTEN
     """UDP endpoint to bind; port 0 picks a free port. The default includes IPv6 if one of `peers` may need it."""
     group: str | None = None
-    """Multicast group, such as `udp/239.255.0.1:7447`. If None, each peer is sent its own copy."""
+    """The multicast group's address, such as `udp/239.255.0.1:7447`. If None, samples go to each peer by unicast."""
     interface: str = "0.0.0.0"  # noqa: S104 the kernel picks the interface
     """IPv4 address of the multicast interface. With 127.0.0.1, multicast stays on this host."""
     streams: str | None = None
@@ -44,19 +44,28 @@ class ConduitNodeSettings:
     lease: float = 5.0
     """Time that peers consider this node alive after its last datagram."""
     scout_interval: float = 3.0
-    """Time between discovery (SCOUT) messages."""
+    """Seconds between the SCOUT messages with which the node looks for peers."""
     max_peers: int = 256
     """Maximum number of peers."""
     peer_id: bytes = b""
     """This node's ID, 1 to 16 bytes. If empty, a random ID is used. A device with its own key must use its name."""
     conduits: tuple[ConduitSettings, ...] = (ConduitSettings(), ConduitSettings())
-    """Settings of the multicast conduits, by number."""
+    """Settings of the multicast conduits, indexed by conduit number.
+
+    A conduit is a channel that carries samples in order.
+    """
     unicast: ConduitSettings = field(default_factory=lambda: ConduitSettings(window_bytes=65536))
-    """Settings of each peer's unicast conduit."""
+    """Settings of the unicast conduits. Each such conduit carries samples in order to a single peer."""
     largest_sample: int = 4 << 20
-    """Maximum size in bytes of a fragmented sample; 0 disables fragmentation. Only Forebay peers support it."""
+    """Maximum size in bytes of a sample that is split into fragments.
+
+    0 disables fragmentation. Only peers that run Forebay support fragments.
+    """
     long_numbers: bool = True
-    """Whether to use 28-bit sequence numbers on unicast conduits to Forebay peers, for high rates or long delays."""
+    """Whether to use longer, 28-bit sequence numbers for unicast traffic to peers that run Forebay.
+
+    They help at high sample rates or with long network delays.
+    """
     keys: Mapping[int, bytes] = field(default_factory=dict, repr=False)
     """Authentication keys by ID, each 16 to 64 bytes.
 
@@ -69,17 +78,25 @@ class ConduitNodeSettings:
     socket_bytes: int = 4 << 20
     """Requested UDP receive buffer size in bytes. The kernel may grant less."""
     resume_period: float = 60.0
-    """Time after a lease has expired for which a session with a Forebay peer can resume without loss; 0 disables it."""
+    """Seconds for which a timed-out session with a peer can still resume without losing samples.
+
+    The period starts when the session's lease expires. The peer must run Forebay. 0 disables resuming.
+    """
     discovery_timeout: float = 5.0
-    """Maximum time after opening for which writes wait until the node knows the subscriptions of `peers` or `group`."""
+    """Maximum seconds for which a newly opened node delays writes to learn its peers' subscriptions.
+
+    This applies to the peers in the setting `peers` and in the multicast `group`.
+    """
     queue_bytes: int = 64 << 20
-    """Size in bytes of the unread samples of a subscription at which senders get backpressure."""
+    """Maximum bytes of unread samples per subscription. Beyond this size, senders get backpressure."""
     close_timeout: float = 5.0
     """Maximum time for which closing the node waits until peers have acknowledged what was written."""
     wait_for_network: bool = False
-    """Whether to open although no interface has a listen address, or can join the group, and to wait for one.
+    """Whether the node may open before its network is available, and wait for the network.
 
-    Otherwise, opening the node raises `OSError`. An open node always survives the loss of its network.
+    The network is unavailable if no interface has the listen address, or if none can join the multicast group. Without
+    this setting, opening the node then raises `OSError`. A node that is already open always survives the loss of its
+    network.
     """
 
     if TYPE_CHECKING:

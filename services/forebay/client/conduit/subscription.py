@@ -18,10 +18,16 @@ if TYPE_CHECKING:
 
 
 Callback = Callable[["Delivery"], object]
-"""A coroutine function, which runs on the event loop, or any other callable, which runs on a thread."""
+"""An application's function that receives the deliveries of a subscription.
+
+A coroutine function runs on the event loop. Any other callable runs on a thread.
+"""
 
 GUARD_POLL_INTERVAL = 0.002
-"""Seconds between checks whether the writes of a guard fit."""
+"""Seconds between checks for send-window space, while a subscription with a `guard` holds back a sample.
+
+The `guard` argument of `Node.subscribe` names the publishers that must have space before each delivery.
+"""
 
 log = LibraryLogger(__name__)
 
@@ -39,9 +45,13 @@ class Subscription:
         admits: Callable[[], bool] | None = None,
         max_bytes: float = inf,
     ) -> None:
-        """`limit` and `max_bytes` bound the queue; `forget` is called on close; `admits` checks the guard."""
+        """Create a subscription whose queue holds up to `limit` samples and `max_bytes` bytes.
+
+        `forget` is called when the subscription closes. `admits` is an optional function that returns whether the next
+        delivery may be passed to the application now. It implements the `guard` argument of `Node.subscribe`.
+        """
         self.number = 0
-        """The subscriber's number in the node."""
+        """The subscriber's numeric ID within the node."""
         self._limit = limit
         self._forget = forget
         self._admits = admits
@@ -57,7 +67,7 @@ class Subscription:
         return self._samples
 
     def take(self, delivery: Delivery) -> int:
-        """Queue a delivery and return how many samples fit. Internal: called by the node."""
+        """Queue as many of a delivery's samples as fit, and return their number. Internal: called by the node."""
         payloads = delivery.payloads
         space = self._limit - self._samples if self._free_bytes > 0 else 0
         if len(payloads) > space:
@@ -71,7 +81,10 @@ class Subscription:
         return len(payloads)
 
     def watch_unread(self, uri: str) -> Callable[[], object]:
-        """Warn of unread samples once: when the program drops the subscription, or the result is called. Internal."""
+        """Return a function that logs a warning if the subscription has unread samples.
+
+        The function also runs when the subscription is garbage-collected, but at most once in total. Internal.
+        """
         return finalize(self, _warn_of_unread, uri, self._waiting)
 
     def close(self) -> None:
@@ -104,5 +117,5 @@ class Subscription:
 
 
 def _warn_of_unread(uri: str, waiting: deque[Delivery]) -> None:
-    if samples := sum(len(each.payloads) for each in waiting):
+    if samples := sum(len(delivery.payloads) for delivery in waiting):
         log.warning(UNREAD, uri=uri, samples=samples, remedy=UNREAD_REMEDY)

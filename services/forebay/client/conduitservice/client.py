@@ -46,7 +46,10 @@ class ConduitClient(ServiceClient):
     message_limit = LARGE_MESSAGE_LIMIT
 
     def __init__(self, channel: ClientChannel) -> None:
-        """Take ownership of `channel`. Applications use `connect` or `from_secret`."""
+        """Create a client that uses `channel` and later closes it.
+
+        Applications create a client with `connect` or `from_secret`.
+        """
         super().__init__(channel)
         self._pods = Pods(channel)
 
@@ -81,7 +84,9 @@ class ConduitClient(ServiceClient):
     def attach(
         self, program: str = "", *, retry_timeout: Seconds = math.inf, patience: float | None = None
     ) -> Attachment:
-        """Create an attachment, which is needed to publish, subscribe and answer queries.
+        """Create a client session with the node, called an attachment.
+
+        A program needs one to publish, subscribe and answer queries.
 
         Args:
             program: A display name for this client.
@@ -155,7 +160,7 @@ class ConduitClient(ServiceClient):
     async def query(
         self, uri: str, payload: bytes = b"", *, deadline: Seconds = 10.0
     ) -> AsyncIterator[pb.QueryResponse]:
-        """Send a query to all peers.
+        """Send a query to the connected peers.
 
         Args:
             uri: The URI or pattern to query.
@@ -183,7 +188,8 @@ class ConduitClient(ServiceClient):
     async def close_session(self, *, peer_id: bytes = b"", address: str = "", reason: str = "") -> bytes:
         """Close the session with a peer.
 
-        With `peer_id`, publishers also stop waiting for the peer's absent durable subscriptions. That needs no session.
+        Publishers can keep waiting for the durable subscriptions of a peer that has disconnected. Passing `peer_id`
+        also ends that wait, even if there is no session with the peer.
 
         Args:
             peer_id: The peer's ID. Used if `address` is empty.
@@ -220,7 +226,7 @@ class ConduitClient(ServiceClient):
         It stores matching samples in the node's Spill until a consumer acknowledges them, or until it is deleted.
 
         Args:
-            name: Up to 128 letters, digits, `.`, `_` and `-`.
+            name: Up to 128 letters, digits, `.`, `_` and `-`, starting with a letter or digit.
             uri: The URI or pattern to subscribe to.
             max_samples: Maximum unacknowledged samples. Default: 100,000, or unchanged.
             max_bytes: Maximum payload bytes of those samples. Default: 32 MiB, or unchanged.

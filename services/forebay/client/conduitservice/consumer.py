@@ -1,8 +1,9 @@
 """Reads a durable subscription through the service's Consume stream, and acknowledges its samples.
 
-- After a reconnect, the node sends the unacknowledged samples again. Those that were already received are skipped.
-- A subscription that was created again has a new incarnation, so earlier positions no longer apply.
-- It stays with the pod on which it has found the subscription.
+- After a reconnect, the node sends the unacknowledged samples again. The consumer recognizes by their positions which
+  ones it already has, and skips them.
+- A subscription that was deleted and created again has a new incarnation ID. Earlier positions do not apply to it.
+- Once the consumer has found the subscription on one of the node's pods, it keeps using that pod.
 """
 
 import asyncio
@@ -32,25 +33,29 @@ T = TypeVar("T")
 
 
 class DurableDelivery(NamedTuple):
-    """Consecutive samples of one resource from one peer, as a durable subscription stored them.
+    """A batch of consecutive samples from a durable subscription, all with the same URI and publishing peer.
 
-    The pair of `incarnation` and a sample's position identifies that sample across redelivery and restarts.
+    Each sample has a position, which is its sequence number in the subscription. Together with the subscription's ID
+    (`incarnation`), the position identifies the sample even after a redelivery or restart.
     """
 
     incarnation: str
-    """Random ID that is new each time the subscription is created."""
+    """A random ID of the durable subscription. It changes if the subscription is deleted and created again."""
     position: int
-    """Position of the first sample. Each further sample has the next one. Later deliveries have higher positions."""
+    """The sequence number of this delivery's first sample in the durable subscription.
+
+    The remaining samples are numbered consecutively. Later deliveries have higher numbers.
+    """
     peer_id: bytes
     """The publishing peer."""
     rid: int
     uri: str
-    """The resource's URI; empty if it is undefined."""
+    """The URI under which the samples were published. Empty if no URI is defined for their resource ID."""
     samples: list[bytes]
 
     @property
     def last_position(self) -> int:
-        """Position of the last sample."""
+        """The sequence number of this delivery's last sample in the durable subscription."""
         return self.position + len(self.samples) - 1
 
 
@@ -70,9 +75,12 @@ class Consumer:
         *,
         pods: Pods | None = None,
     ) -> None:
-        """`timeout` is the number of seconds to keep retrying while the service or its Spill is unavailable."""
+        """Create a consumer of the durable subscription `name`.
+
+        `timeout` is the number of seconds to keep retrying while the service or its Redis storage is unavailable.
+        """
         self.incarnation = ""
-        """The subscription's incarnation."""
+        """The random ID of the durable subscription. It changes if the subscription is deleted and created again."""
         self.dropped = 0
         """Samples that the subscription has dropped since it was created, as of the latest delivery."""
         self._stub = stub
@@ -82,7 +90,10 @@ class Consumer:
         self._call: Any = None
         self._open = False
         self._position = 0
-        """Position of the last sample received."""
+        """The sequence number of the last sample that this consumer has received.
+
+        If the node sends samples up to this number again, they are skipped.
+        """
         self._waiting: deque[DurableDelivery] = deque()
         self._reading: asyncio.Task[None] | None = None
         self._stopped = False
@@ -133,7 +144,7 @@ class Consumer:
         return self
 
     async def __anext__(self) -> DurableDelivery:
-        """Wait for and return the next delivery."""
+        """Wait for the next batch of samples from the durable subscription, and return it."""
         try:
             await self._fill()
         except ClosedError:
@@ -217,7 +228,10 @@ class Consumer:
                 await retry.wait_after(failed(str(error.details())) if own else error, channel_of(self._stub))
 
     async def _receive(self) -> None:
-        """Read one response, opening the stream if necessary. Raises `AioRpcError`."""
+        """Read one response from the Consume stream, and buffer its new samples.
+
+        The stream is opened first if necessary. Raises `AioRpcError`.
+        """
         limit = nullcontext() if self._call else handshake()
         self._call = self._call or self._stub.Consume(self._request)
         try:
@@ -232,11 +246,11 @@ class Consumer:
         if response.incarnation != self.incarnation:
             self.incarnation, self._position = response.incarnation, 0
         self.dropped = response.dropped
-        for each in response.deliveries:
-            seen = max(0, self._position + 1 - each.position)
-            if samples := each.samples[seen:]:
-                position = each.position + seen
+        for stored in response.deliveries:
+            seen = max(0, self._position + 1 - stored.position)
+            if samples := stored.samples[seen:]:
+                position = stored.position + seen
                 self._waiting.append(
-                    DurableDelivery(self.incarnation, position, each.peer_id, each.rid, each.uri, samples)
+                    DurableDelivery(self.incarnation, position, stored.peer_id, stored.rid, stored.uri, samples)
                 )
                 self._position = self._waiting[-1].last_position

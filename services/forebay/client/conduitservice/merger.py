@@ -1,4 +1,4 @@
-"""Joins the small batches of a publisher into larger ones, and divides each outcome among the calls."""
+"""Merges a publisher's small `send` calls into larger batches, and gives each call its part of the result."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
@@ -8,22 +8,28 @@ from forebay.client.conduitservice.results import PublishResult
 from forebay.pb.conduit.v1 import conduit_pb2 as pb
 
 MAX_CALL_BYTES = 1000
-"""Size above which a call stays a batch of its own, because a sample that is too large refuses its whole batch."""
+"""Largest total size, in bytes, of a `send` call's samples that may be merged with those of other calls.
+
+Larger calls are sent alone, because one oversized sample makes the node refuse its whole batch.
+"""
 MAX_SAMPLES = 1000
 MAX_BYTES = 64 * 1024
-"""Limits of a merged batch."""
+"""Maximum size in bytes of a batch that merges several `send` calls."""
 
 Send = Callable[[Sequence[bytes]], Awaitable[asyncio.Future[PublishResult]]]
 
 
 class _MergedBatch:
-    """The samples of consecutive calls."""
+    """One batch that combines the samples of several consecutive `send` calls."""
 
     def __init__(self) -> None:
         self.calls: dict[asyncio.Future[PublishResult], Sequence[bytes]] = {}
-        """The samples of each call, by its outcome."""
+        """The samples of each merged `send` call, keyed by the future for that call's outcome."""
         self.due = asyncio.Event()
-        """Set when nothing delays the write any more."""
+        """An event that is set when this batch is the next to be written.
+
+        The `send` calls that were merged into the batch wait for this event before they return.
+        """
         self._count = 0
         self._nbytes = 0
 
@@ -56,10 +62,17 @@ class _MergedBatch:
 
 
 class BatchMerger:
-    """A batch takes further calls until it is full, or the one before it has been written."""
+    """Merges the samples of a publisher's small `send` calls into larger batches.
+
+    A batch accepts further calls until it is full, or until the batch before it has been written.
+    """
 
     def __init__(self, send: Send, ready: asyncio.Event) -> None:
-        """`send` writes a batch, and returns a future for its outcome. `ready` is clear during a reconnect."""
+        """Create the merger.
+
+        `send` writes a batch, and returns a future for its outcome. The event `ready` is not set while the publisher
+        reconnects.
+        """
         self._send = send
         self._ready = ready
         self._open: _MergedBatch | None = None
@@ -68,13 +81,16 @@ class BatchMerger:
         self._order_lock = asyncio.Lock()
 
     def calls(self) -> dict[asyncio.Future[PublishResult], Sequence[bytes]]:
-        """Return the samples of each call whose batch has no outcome yet, by the call's future."""
+        """Return the samples of each `send` call that still awaits its outcome, keyed by that call's future."""
         return {outcome: samples for batch in self._unsettled for outcome, samples in batch.calls.items()}
 
     async def send(self, samples: Sequence[bytes]) -> asyncio.Future[PublishResult]:
-        """Add the samples of a call, and return a future for their outcome. A cancelled call sends nothing."""
+        """Add samples to the next merged batch, and return a future for their outcome.
+
+        If this call is cancelled, its samples are not sent.
+        """
         samples = list(samples)
-        if any(type(each) is not bytes for each in samples):
+        if any(type(sample) is not bytes for sample in samples):
             # An invalid sample must fail only its own call.
             samples = pb.PublishRequest(samples=samples).samples[:]
         nbytes = sum(map(len, samples))
@@ -92,7 +108,10 @@ class BatchMerger:
         return outcome
 
     async def written(self, seconds: float | None = None) -> None:
-        """Wait until the samples of all earlier calls are written or have failed, but at most for `seconds`."""
+        """Wait until the samples of all earlier `send` calls have been written to the stream or have failed.
+
+        The wait lasts at most `seconds`.
+        """
         if self._writing:
             await asyncio.wait(self._writing.values(), timeout=seconds)
 
@@ -136,7 +155,7 @@ class BatchMerger:
 
 
 def part_of(result: PublishResult, start: int, count: int) -> PublishResult:
-    """Return the outcome of `count` samples from position `start` of a batch."""
+    """Extract from a merged batch's result the part for the `count` samples that begin at index `start`."""
     if start + count <= result.accepted - result.spilled:
         return PublishResult(count, again=result.again)
     shares, end = [], 0

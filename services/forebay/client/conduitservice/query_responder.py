@@ -34,11 +34,17 @@ class QueryResponder:
     def __init__(
         self, uri: str, answer: Answer, forget: Callable[["QueryResponder"], None], cut: StreamLostCallback
     ) -> None:
-        """`cut` is called with the client token and the cause when the stream is lost."""
+        """Prepare to answer peers' queries for `uri` with the function `answer`.
+
+        If the Answer stream is lost, the callback `cut` receives the client's session token and the error.
+        """
         self.number = 0
-        """Always 0: the handler has no declaration number and lasts as long as its stream."""
+        """Always 0, because the node gives no declaration ID to a responder.
+
+        A responder exists on the node for as long as its gRPC stream is open.
+        """
         self.client = b""
-        """Token of the attachment that it is declared under."""
+        """The token that identifies the client session in which this responder was declared on the node."""
         self.over = False
         self._uri = uri
         self._answer = answer
@@ -49,13 +55,13 @@ class QueryResponder:
         self._is_finishing = False
 
     async def finish(self) -> None:
-        """Wait until the node has the answers to the queries that the handler is working through. Internal."""
+        """Wait until the queries in progress are answered, and the node has received those answers. Internal."""
         self._is_finishing = True
         if self._running and self._unanswered:
             await asyncio.wait([self._running])
 
     async def close(self) -> None:
-        """Stop answering. Open queries list this node in `unanswered`."""
+        """Stop answering queries. A query that is still open then reports this node in its `unanswered` list."""
         self.over = True
         self._forget(self)
         problem = f"queries for {self._uri} were not answered"
@@ -63,7 +69,10 @@ class QueryResponder:
         await self._stop()
 
     async def declare(self, stub: ConduitServiceStub, client: bytes) -> None:
-        """Open the Answer stream. Internal: called on each attach. Raises `AioRpcError`."""
+        """Open the gRPC stream on which queries arrive and are answered.
+
+        This is needed in every new session with the node. Internal: called on each connect. Raises `AioRpcError`.
+        """
         await self._stop()
         self.client, call = client, stub.Answer()
         async with handshake():
@@ -81,7 +90,7 @@ class QueryResponder:
         """Do nothing. Internal: called when the connection to the service is lost."""
 
     def fail(self, error: Exception) -> None:
-        """Stop answering permanently. Internal: called by the attachment."""
+        """Stop answering queries because of a permanent error. Internal: called by the client's session."""
         if not self.over:
             log.warning("stopped answering queries", uri=self._uri, problem=str(error))
         self.over = True

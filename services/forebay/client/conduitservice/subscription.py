@@ -20,11 +20,19 @@ from forebay.util.cancellation import clean_up
 from forebay.util.library_log import LibraryLogger
 
 SILENT_CHECKS, CHECK_SECONDS = 100, 0.1
-"""The rest of a stream is given up after this silence. A handler that blocks the event loop uses up only one check."""
+"""How long to keep reading a broken stream that sends nothing: a number of checks, and the seconds between them.
+
+Checks are counted instead of elapsed time, because a handler may block the event loop. However long it does so, that
+counts as only one check.
+"""
 CLOSE_SECONDS = 1.0
-"""Time to receive and count the rest of a stream after `close`."""
+"""Seconds for which `close` keeps reading the Subscribe stream, to count the samples that were never read."""
 MAX_KEPT_BYTES = 128 << 20
-"""Limit on the unread samples of earlier streams: twice a default queue."""
+"""Maximum bytes of unread samples that a subscription keeps in memory when its stream is ending.
+
+The client then reads everything that remains in the stream, and drops the samples beyond this limit. The limit is twice
+the default size of the node's queue for a subscriber.
+"""
 UNCOUNTED = "a subscription closed before its stream ended, and may have more unread samples than it counted"
 
 log = LibraryLogger(__name__)
@@ -33,9 +41,10 @@ log = LibraryLogger(__name__)
 class Subscription:
     """An async iterator of `Delivery` messages. Create it with `Attachment.subscribe`.
 
-    Iteration continues after a reconnect with the samples that the node has handed over, but without those published
-    in between. A warning and `interruptions` report that.
-    It stops when the subscription is closed, and raises `ServiceError` on a permanent failure.
+    Iteration continues after a reconnect. Samples that the node had already sent are still returned, but samples
+    published while the client was disconnected are missed. Each such gap is logged and counted in `interruptions`.
+
+    Iteration stops when the subscription is closed, and raises `ServiceError` on a permanent failure.
     """
 
     writes = False
@@ -46,17 +55,26 @@ class Subscription:
         forget: Callable[["Subscription"], Awaitable[pb.UndeclareResponse | None]],
         cut: StreamLostCallback,
     ) -> None:
-        """`request` builds the declaration; `cut` is called with the client token and cause if the stream is lost."""
+        """Create a subscription. The function `request` builds the gRPC request that declares it on the node.
+
+        If the Subscribe stream is lost, the callback `cut` receives the client's session token and the error.
+        """
         self.number = 0
-        """Declaration number in the current attachment."""
+        """The ID that the node gave this subscriber in the client's current session."""
         self.client = b""
-        """Token of the attachment that it is declared under."""
+        """The token that identifies the client session in which this subscriber was declared on the node."""
         self.missed = 0
-        """Number of samples dropped because they were read too slowly, with `SLOW_DROP`."""
+        """Number of samples that were dropped because the application read too slowly, with the policy `SLOW_DROP`."""
         self.interruptions = 0
-        """Number of reconnects, each of which may have cost samples that `missed` does not count."""
+        """Number of times that the subscription has reconnected.
+
+        Samples may have been lost during each reconnect, and the counter `missed` does not include those.
+        """
         self.unread = 0
-        """Number of received samples that the iteration has not returned. `close` adds those that were to come."""
+        """Number of samples that were received, but that the application has not read yet.
+
+        After `close`, it also includes the samples that were still in transit.
+        """
         self.last = bool(request().guard)
         self._request = request
         self._forget = forget
@@ -65,12 +83,15 @@ class Subscription:
         self._call: Any = None
         """The current stream, or None while there is none."""
         self._reading: asyncio.Task[None] | None = None
-        """Reads one response of the current stream, or the rest of an earlier one."""
+        """The background task that reads from the Subscribe stream.
+
+        It normally reads one response. After the stream was lost, it reads all the remaining responses.
+        """
         self._changed = asyncio.Event()
         self._latest: Any = None
-        """The stream of the current declaration, even if it has ended."""
+        """The most recently opened Subscribe call. It stays set after that call has ended."""
         self._received = 0
-        """Samples that it has delivered or reported as missed."""
+        """Number of samples that the latest Subscribe stream has delivered, plus those that it reported as dropped."""
         self._responses = 0
         self._is_closed = False
         self._waiting: deque[pb.Delivery] = deque()
@@ -90,7 +111,7 @@ class Subscription:
         return delivery
 
     async def _fill(self) -> None:
-        """Wait until a delivery is waiting."""
+        """Read from the Subscribe stream until at least one delivery is buffered."""
         while not self._waiting:
             if isinstance(self._error, ClosedError):
                 raise self._error
@@ -120,14 +141,20 @@ class Subscription:
         await clean_up(self.withdraw(is_hurried=is_cancelled()))
 
     def withdraw(self, *, is_hurried: bool) -> Awaitable[None]:
-        """Stop the iteration now, and return the rest of `close`. Internal."""
+        """Stop returning samples to the application at once.
+
+        The caller awaits the result to remove the subscriber from the node. Internal.
+        """
         was_closed = self._is_closed
         self._is_closed = True
         self.fail(ClosedError("the subscription was closed"))
         return self._undeclare(CHECK_SECONDS if is_hurried else CLOSE_SECONDS, was_closed=was_closed)
 
     async def _undeclare(self, seconds: float, *, was_closed: bool) -> None:
-        """Wait up to `seconds` for the rest of the stream, to count its samples."""
+        """Remove the subscriber from the node, and warn if the application left samples unread.
+
+        To count those samples, keep reading the Subscribe stream for up to `seconds`.
+        """
         response, is_cut_short = None, False
         try:
             response = await self._forget(self)
@@ -144,7 +171,10 @@ class Subscription:
                 self._warn_of_unread(self.unread, UNCOUNTED if is_cut_short else UNREAD)
 
     async def declare(self, stub: ConduitServiceStub, client: bytes) -> None:
-        """Declare the subscriber and open its stream. Internal: called on each attach. Raises `AioRpcError`."""
+        """Declare the subscriber on the node, and open its Subscribe stream.
+
+        This is needed in every new session with the node. Internal: called on each connect. Raises `AioRpcError`.
+        """
         request = self._request()
         request.client = client
         self.number = (await stub.DeclareSubscriber(request, timeout=TIMEOUT)).declaration
@@ -165,26 +195,32 @@ class Subscription:
         return self._error is not None
 
     def lost(self) -> None:
-        """Receive the rest of the stream. Internal: called when the connection to the service is lost."""
+        """Start reading the responses that remain in the Subscribe stream.
+
+        Internal: called when the connection to the service is lost.
+        """
         if call := self._call:
             self._call = None
             reading = self._start(self._read_rest(call, self._reading))
             reading.add_done_callback(lambda _: call.cancel())
 
     def fail(self, error: Exception) -> None:
-        """End the subscription with an error. Internal: called by the attachment."""
+        """End the subscription, so that iterating over it raises `error`. Internal: called by the client's session."""
         self._error = self._error or error
         self.lost()
         self._changed.set()
 
     def _start(self, reading: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        """Read in a task, so that cancelling the caller does not cancel the stream."""
+        """Read from the gRPC stream in a separate task, so that cancelling the caller does not cancel the stream."""
         self._reading = asyncio.create_task(reading)
         self._reading.add_done_callback(lambda _: self._changed.set())
         return self._reading
 
     async def _read_current(self, call: Any, client: bytes) -> None:
-        """Read one response, or handle the end of the stream."""
+        """Read and buffer one response of the Subscribe stream.
+
+        If the stream has ended, request a reconnect or fail the subscription, depending on the error.
+        """
         try:
             self._keep(await self._receive(call))
         except AioRpcError as error:
@@ -197,8 +233,11 @@ class Subscription:
                 self.fail(explain(error, channel_of(self._stub)))
 
     async def _read_rest(self, call: Any, earlier: asyncio.Task[None] | None) -> None:
-        """Read a stream to its end without waiting for the application, because the node may be stopping."""
-        room, overflow = MAX_KEPT_BYTES - sum(each.ByteSize() for each in self._waiting), 0
+        """Read and buffer all remaining responses of a Subscribe stream that is ending.
+
+        It reads without waiting for the application to consume the samples, because the node may be about to stop.
+        """
+        room, overflow = MAX_KEPT_BYTES - sum(delivery.ByteSize() for delivery in self._waiting), 0
         watch = asyncio.create_task(self._cancel_when_silent(call))
         try:
             if earlier:
@@ -228,7 +267,7 @@ class Subscription:
         call.cancel()
 
     async def _receive(self, call: Any) -> pb.SubscribeResponse:
-        """Return the next response of a stream. Raises `AioRpcError` at its end."""
+        """Read the next response from a Subscribe stream. Raises `AioRpcError` when the stream has ended."""
         with raise_if_interrupted(lambda: failed("the stream was cut off")):
             response = await call.read()
         if not isinstance(response, pb.SubscribeResponse):
@@ -257,4 +296,4 @@ class Subscription:
 
 
 def _count(response: pb.SubscribeResponse) -> int:
-    return sum(len(each.samples) for each in response.deliveries)
+    return sum(len(delivery.samples) for delivery in response.deliveries)

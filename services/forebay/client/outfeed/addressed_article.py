@@ -1,4 +1,4 @@
-"""An article for particular peers."""
+"""Defines `AddressedArticle`: a Usenet article that is sent to named peers, regardless of their feed rules."""
 
 from collections.abc import Iterable
 from typing import Self

@@ -13,11 +13,17 @@ A = TypeVar("A")
 READ_AHEAD = 2
 """Number of batches to read ahead."""
 MAX_BATCH_BYTES = 8 << 20
-"""Keeps a request within gRPC's limit, whatever `OfferSettings.batch_bytes` is."""
+"""Upper limit in bytes on a batch of several articles.
+
+It keeps a request within gRPC's message size limit, even if the setting `batch_bytes` is higher.
+"""
 
 
 def check_articles(articles: A) -> A:
-    """Return `articles`. Raises `TypeError` for a single article, whose bytes would be taken for articles."""
+    """Check that `articles` is not one bare article, and return it unchanged.
+
+    Raises `TypeError` for bytes or text, because iterating over those would yield single bytes or characters.
+    """
     if isinstance(articles, bytes | bytearray | memoryview | str):
         raise TypeError("articles is a single article: put it into a list")
     return articles
@@ -44,13 +50,14 @@ class ArticleBatcher:
 
     @property
     def waiting(self) -> int:
-        """The number of articles that have been read, but not taken."""
+        """The number of articles that were read from the source, and that `take` has not returned in a batch yet."""
         return len(self._ready)
 
     async def fill(self) -> None:
-        """Read the source to its end.
+        """Read all articles from the application's iterable into the buffer, waiting whenever it is full.
 
-        Raises `ArticleTooLargeError` or any error from the source. Articles already read can still be taken.
+        Raises `ArticleTooLargeError` or any error from the iterable. After an error, `take` still returns the articles
+        that were already read.
         """
         try:
             if isinstance(self._articles, AsyncIterable):
@@ -83,7 +90,10 @@ class ArticleBatcher:
         return full
 
     async def take(self) -> Sequence[bytes]:
-        """Return the next batch, which is empty at the end of the source. Safe to cancel."""
+        """Wait for the next batch of articles and return it.
+
+        The batch is empty once all articles have been returned. Cancelling the call loses no articles.
+        """
         while not self._ready and not self._ended:
             self._not_empty.clear()
             await self._not_empty.wait()

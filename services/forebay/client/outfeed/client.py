@@ -33,7 +33,10 @@ class OutfeedClient(ServiceClient):
     """
 
     def __init__(self, channel: ClientChannel) -> None:
-        """Take ownership of `channel`. Applications use `connect` or `from_secret`."""
+        """Create a client that uses `channel` and later closes it.
+
+        Applications create a client with `connect` or `from_secret`.
+        """
         super().__init__(channel)
         self._shared = SharedOffers(self._open_shared_stream)
 
@@ -48,7 +51,7 @@ class OutfeedClient(ServiceClient):
         return aiter(OfferStream(self._stub, articles, WITHOUT_RETRIES, channel=self._channel))
 
     def offer(self, articles: Articles, settings: OfferSettings | None = None) -> OfferStream:
-        """Offer articles. Nothing is sent until the result is awaited or iterated.
+        """Offer news articles to the outfeed. Nothing is sent until you await the result or iterate over it.
 
         Args:
             articles: Iterable or async iterable of RFC 5536 articles, with CRLF line endings and no dot-stuffing.
@@ -56,8 +59,8 @@ class OutfeedClient(ServiceClient):
             settings: Batch sizes and retry behavior. Defaults to `OfferSettings()`.
 
         Returns:
-            Runs of verdicts in article order, as a list if you await it, or one by one with `async for`. Errors are
-            raised there.
+            The outfeed's verdicts in article order. Each verdict gives the outcome of one or more consecutive
+            articles. Await the result to get a list, or iterate with `async for`. Errors are raised at that point.
         """
         return OfferStream(self._stub, articles, settings, channel=self._channel, shared=self._shared)
 

@@ -1,8 +1,10 @@
-"""The client side of the Offer stream: sends batches, yields verdicts, and reconnects after failures.
+"""Sends Usenet articles over the Offer stream, and yields the service's verdict (outcome) for them.
 
-- After a disconnect, articles without a verdict are sent again before new ones. The service skips the duplicates.
-- After a cut that a proxy's size limit may have caused, they go in calls of their own, as `resending` decides.
-- An article that a proxy keeps refusing is reported as rejected, because it would block all later ones.
+- After a disconnect, articles without a verdict are sent again before new ones. The service skips duplicates,
+  except those of an `AddressedArticle`.
+- If a proxy may have closed the stream because of a size limit, the articles are resent in small, separate calls. The
+  module `resending` decides when.
+- An article that a proxy keeps refusing is reported as rejected, because it would otherwise block all later ones.
 """
 
 import asyncio
@@ -32,9 +34,12 @@ from forebay.util.cancellation import clean_up
 from forebay.util.library_log import LibraryLogger
 
 CLOSE_SECONDS = 5.0
-"""Time for the service to end the stream after the last verdict."""
+"""Seconds that the service gets to close an Offer stream after it has answered the last article."""
 QUIET_SECONDS = 60.0
-"""Time after which an idle call counts as connected. Earlier releases send nothing on it, but failures show sooner."""
+"""Seconds after which an idle Offer call counts as working, although the service has sent nothing.
+
+Older services send no response until they get an article. A call that could not connect would have failed by then.
+"""
 OFFER = f"/{pb.DESCRIPTOR.services_by_name['OutfeedService'].full_name}/Offer"
 DEFAULT_SETTINGS = OfferSettings()
 ALREADY_USED = "the offer was already awaited or iterated: keep its verdicts, or call `offer` again"
@@ -43,13 +48,15 @@ log = LibraryLogger(__name__)
 
 
 class OfferStream:
-    """The verdicts on offered articles, in order. Either await it for a list, or iterate over it once with `async for`.
+    """Sends articles to an outfeed, and returns its verdicts, which say what it did with each article.
 
-    The source is read only as fast as the service accepts articles. After a disconnect, articles without a verdict are
-    sent again; the service deduplicates them by message ID. If you leave the loop early, articles without a verdict may
-    or may not have been accepted, and their number is logged.
+    Either await it for a list of the verdicts, or iterate over it once with `async for`. They are in article order.
 
-    Errors from the source are raised once all earlier articles have their verdicts.
+    The `articles` iterable is read only as fast as the service accepts articles. After a disconnect, articles without a
+    verdict are sent again; the service deduplicates them by message ID, except for an `AddressedArticle`. If you leave
+    the loop early, articles without a verdict may or may not have been accepted, and their number is logged.
+
+    An exception from that iterable is raised once all earlier articles have their verdicts.
 
     Raises:
         ServiceError: The service refused the stream, or stayed unavailable or full for too long.
@@ -70,7 +77,11 @@ class OfferStream:
         channel: ClientChannel | None = None,
         shared: SharedOffers | None = None,
     ) -> None:
-        """Use `OutfeedClient.offer` instead. `stub` is called for each connection attempt."""
+        """Prepare to offer `articles` to an outfeed.
+
+        Applications get this object from `OutfeedClient.offer`. The function `stub` provides the gRPC stub for each
+        connection attempt.
+        """
         self.counts = OfferCounts()
         """Article counts so far."""
         self.tally = self.counts  # its former name
@@ -94,7 +105,11 @@ class OfferStream:
             log.warning("an offer has sent nothing", remedy="await it, or iterate over its verdicts with `async for`")
 
     def __await__(self) -> Generator[Any, None, list[pb.Verdict]]:
-        """Return all runs of verdicts. Concurrent offers of short lists share a stream."""
+        """Send the articles, and return the list of verdicts.
+
+        Each verdict gives the outcome of one or more consecutive articles. Concurrent `offer` calls with short lists of
+        articles share one gRPC stream.
+        """
         return self._collect().__await__()
 
     async def _collect(self) -> list[pb.Verdict]:
@@ -152,7 +167,10 @@ class OfferStream:
             await clean_up(asyncio.gather(reading, return_exceptions=True))
 
     async def _send_one_batch(self, channel: ClientChannel) -> list[pb.Verdict]:
-        """Send the oldest articles in a call of their own, and return their verdicts."""
+        """Resend the oldest unanswered articles in a separate Offer call, and return the service's responses.
+
+        The call is kept small, to stay below a proxy's size limit.
+        """
         batch = self._window.oldest(SAFE_CALL_BYTES)
         offer = channel.get().unary_stream(OFFER, pb.OfferRequest.SerializeToString, pb.OfferResponse.FromString)
         call = offer(_request(batch))
@@ -215,7 +233,7 @@ class OfferStream:
             raise
 
     async def _cancel_if_left_open(self, call: Any) -> None:
-        """End a call that stays open after its last verdict."""
+        """Cancel an Offer call that is still open `CLOSE_SECONDS` after the service has answered every article."""
         while self._window:
             self._window_open.clear()
             await self._window_open.wait()
@@ -248,7 +266,11 @@ Offering = OfferStream
 
 
 def _shareable(articles: Articles) -> list[bytes]:
-    """Return a copy of a list that can neither delay nor fail the offers beside it, or else an empty one."""
+    """Return a copy of the articles if they may share a gRPC stream with other `offer` calls.
+
+    Otherwise return an empty list. Sharing requires a short list or tuple of `bytes` objects. Any other input could
+    delay the other calls on the stream, or make them fail.
+    """
     if not isinstance(articles, list | tuple) or len(articles) > DEFAULT_SETTINGS.batch_articles:
         return []
     # An `AddressedArticle` needs a permission of its own.

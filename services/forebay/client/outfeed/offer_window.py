@@ -11,22 +11,22 @@ from forebay.pb.outfeed.v1 import outfeed_pb2 as pb
 
 
 class Batch(NamedTuple):
-    """Articles that are sent together."""
+    """A batch of articles that the client sends to the outfeed in one request."""
 
     first: int
-    """Number of the first article; the others follow consecutively."""
+    """Index of the batch's first article among all offered articles, counted from 0."""
     articles: Sequence[bytes]
     size_bytes: int
 
 
 class OfferWindow:
-    """The unsettled batches, in order. Articles are numbered from 0."""
+    """The article batches that still await the service's verdict, in order. Articles are numbered from 0."""
 
     def __init__(self) -> None:
         self.size_bytes = 0
-        """Total size of the batches that are not fully settled."""
+        """Total bytes of the article batches that the outfeed has not answered completely."""
         self.next = 0
-        """Number of the next article."""
+        """The index that the next added article will get. The offered articles are numbered from 0."""
         self._settled = 0
         self._batches: deque[Batch] = deque()
 
@@ -35,18 +35,18 @@ class OfferWindow:
 
     @property
     def settled(self) -> int:
-        """Number of the first article without a verdict."""
+        """Index of the first article that the service has not answered yet, counted from 0."""
         return self._settled
 
     def oldest(self, size: int) -> Batch:
-        """Return the first articles without a verdict: at most this many bytes of them, or else only one."""
+        """Return the oldest articles that the service has not answered, up to `size` bytes but at least one."""
         batch = next(self.unsettled())
         totals = list(accumulate(map(len, batch.articles)))
         count = max(1, bisect_right(totals, size))
         return Batch(batch.first, batch.articles[:count], totals[count - 1])
 
     def add(self, articles: Sequence[bytes]) -> Batch:
-        """Number a batch of articles and buffer it."""
+        """Give consecutive numbers to a batch of articles, keep it for resending, and return it."""
         batch = Batch(self.next, articles, sum(map(len, articles)))
         self._batches.append(batch)
         self.next += len(articles)
@@ -54,7 +54,10 @@ class OfferWindow:
         return batch
 
     def settle(self, verdict: pb.Verdict) -> None:
-        """Drop the articles that a verdict covers. Raises `ProtocolError` if it is unknown or out of order."""
+        """Record the service's verdict on the oldest unanswered articles, so that they are no longer resent.
+
+        Raises `ProtocolError` if the verdict has an unknown outcome or is out of order.
+        """
         if verdict.outcome not in _OUTCOMES:
             raise ProtocolError(f"the service returned unknown outcome {verdict.outcome}")
         if verdict.first != self._settled or not 0 < verdict.count <= len(self):
@@ -67,7 +70,7 @@ class OfferWindow:
             self.size_bytes -= self._batches.popleft().size_bytes
 
     def unsettled(self) -> Iterator[Batch]:
-        """Yield the batches to resend, without the articles that already have a verdict."""
+        """Yield the batches to resend after a disconnect, without the articles that were already answered."""
         for batch in list(self._batches):
             done = max(0, self._settled - batch.first)
             yield batch if not done else Batch(self._settled, batch.articles[done:], batch.size_bytes)

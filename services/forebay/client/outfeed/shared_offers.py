@@ -1,7 +1,7 @@
-"""Passes the articles of concurrent offers through one stream, which stays open only while some have no verdict.
+"""Sends the articles of concurrent `offer` calls through one shared gRPC stream.
 
-The stream is never retried. After its failure, each offer continues on a stream of its own, with its own time limit and
-its own error.
+The stream stays open only while some articles are waiting for the service's response. If it fails, it is not retried.
+Instead, each `offer` call continues on a stream of its own, with its own timeout and its own error.
 """
 
 import asyncio
@@ -18,7 +18,7 @@ OpenStream = Callable[[AsyncIterator[bytes]], AsyncIterator[pb.Verdict]]
 
 
 class _Offer:
-    """One caller's articles, and their verdicts so far."""
+    """The articles of one `offer` call on a shared stream, and the service's responses to them so far."""
 
     __slots__ = ("articles", "ended", "judged", "verdicts")
 
@@ -29,7 +29,11 @@ class _Offer:
         self.ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
 
     def add(self, verdict: pb.Verdict, available: int) -> int:
-        """Take this offer's part of a run of verdicts, and return its length."""
+        """Assign part of a response from the outfeed to this `offer` call, and return how many articles it covers.
+
+        Several calls share one stream, so one response (`verdict`) can cover articles of more than one call.
+        `available` says how many of the response's articles are not assigned to a call yet.
+        """
         count = min(available, len(self.articles) - self.judged)
         own = pb.Verdict()
         own.CopyFrom(verdict)
@@ -44,11 +48,11 @@ class _Offer:
 
 
 class _Stream:
-    """One Offer call, and the offers that it carries."""
+    """One gRPC Offer stream, which carries the articles of several concurrent `offer` calls."""
 
     def __init__(self, open_stream: OpenStream) -> None:
         self.is_open = True
-        """Whether it takes further offers."""
+        """Whether the stream accepts further offers."""
         self._unsent: deque[_Offer] = deque()
         self._sent: deque[_Offer] = deque()
         self._callers = 0
@@ -72,7 +76,7 @@ class _Stream:
 
     async def _run(self, open_stream: OpenStream) -> None:
         await asyncio.sleep(0)  # lets the first caller add its offer, also if this task has started eagerly
-        with suppress(ForebayError):  # The callers meet it again on their own streams.
+        with suppress(ForebayError):  # The callers get the error again when they retry on their own streams.
             async for verdict in open_stream(self._articles()):
                 self._divide(verdict)
 
@@ -106,7 +110,7 @@ class _Stream:
 
 
 class SharedOffers:
-    """The shared streams of one client."""
+    """Sends the articles of one client's concurrent `offer` calls over shared gRPC streams."""
 
     def __init__(self, open_stream: OpenStream) -> None:
         self._open_stream = open_stream
@@ -114,7 +118,10 @@ class SharedOffers:
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def offer(self, articles: Sequence[bytes]) -> list[pb.Verdict]:
-        """Return the verdicts on the articles, or only on the first ones if the stream has failed."""
+        """Offer articles over a shared stream, and return the service's responses.
+
+        If the stream fails, only the responses received so far are returned.
+        """
         stream = self._latest
         if stream is None or not stream.is_open or not is_on_running_loop(stream.task):
             stream = self._latest = _Stream(self._open_stream)
@@ -123,7 +130,7 @@ class SharedOffers:
         return await stream.offer(articles)
 
     async def close(self) -> None:
-        """End the streams."""
+        """Cancel the shared Offer streams, and wait until their tasks have ended."""
         if tasks := list(filter(is_on_running_loop, self._tasks)):
             for task in tasks:
                 task.cancel()

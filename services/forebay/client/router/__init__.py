@@ -1,4 +1,8 @@
-"""Client library of the router service: a `Process` hosts named `Thread`s that exchange messages."""
+"""Client library of the Router service.
+
+A `Process` connects to a router, and hosts `Thread` objects. These Router threads are named endpoints that exchange
+messages, not OS threads.
+"""
 
 from forebay.client.router.process import Process
 from forebay.client.router.router_client import RouterClient

@@ -1,4 +1,7 @@
-"""Lets a process make progress over streams that break before their whole backlog has passed. It drops nothing."""
+"""Slows a process's sending after a proxy has cut its stream, so that its backlog still gets through.
+
+No message is dropped.
+"""
 
 import asyncio
 from typing import NamedTuple
@@ -9,24 +12,35 @@ from forebay.protocols.router.outbox import PARCEL_BYTES, Outbox
 from forebay.protocols.router.receipts import receipt_for
 
 PACED_BYTES = 8 * PARCEL_BYTES
-"""Size of the messages after which a stream returns to full speed."""
+"""Bytes of messages that a throttled stream to the router must send before it returns to full speed.
+
+The client throttles a new stream if a proxy has closed the stream before it.
+"""
 
 
 class SentParcel(NamedTuple):
-    """A parcel that has no receipt yet."""
+    """A batch of messages (a parcel) that was sent to the router and is not acknowledged yet."""
 
     outbox: Outbox
     receipt: pb.Receipt
-    """A negative receipt for it, without a reason."""
+    """A prepared negative acknowledgement for this message batch, to be used if the client drops the batch.
+
+    The reason for the drop is filled in at that time.
+    """
     size: int
     other_bytes: int
-    """Size of all that its stream has carried besides messages, which the next one has to carry too."""
+    """Bytes of protocol overhead, apart from messages, that were sent on the stream.
+
+    The next stream needs the same overhead, which also counts toward a proxy's size limit.
+    """
 
 
 class Pacing:
-    """The sending rate after a cut: the next stream begins in small steps, and waits for the receipts of each.
+    """Throttles sending after a proxy has closed the stream to the router.
 
-    Otherwise it would be cut again before any receipt arrives, and every stream would carry the same messages.
+    The client sends a little at a time on the next stream, and waits for acknowledgements in between. At full speed,
+    the proxy would close that stream too before any acknowledgement arrived. The client would then resend the same
+    messages forever.
     """
 
     def __init__(self, process: BaseProcess) -> None:
@@ -35,25 +49,40 @@ class Pacing:
         self._sent_bytes = 0
         self._step_bytes = 0
         self._last = pb.Receipt()
-        """Identifies the latest parcel of this stream."""
+        """Identifies the latest message batch sent on this stream.
+
+        It has the form of a negative acknowledgement, so that it can be used to fail the batch if a proxy keeps
+        refusing it.
+        """
         self._last_bytes = 0
         self._other_bytes = 0
         self._timer: asyncio.TimerHandle | None = None
 
     def unanswered(self) -> SentParcel | None:
-        """Return the latest parcel of a paced stream, unless it has its receipt."""
+        """Return the message batch that was sent last on a throttled stream, if it is still unacknowledged.
+
+        Returns None otherwise.
+        """
         outbox = self._awaiting_outbox()
         return None if outbox is None else SentParcel(outbox, self._last, self._last_bytes, self._other_bytes)
 
     def restart(self, *, was_cut: bool) -> None:
-        """Prepare for the next stream. `was_cut` is whether the latest may have ended because of its size."""
+        """Reset the throttling for a new stream to the router.
+
+        The new stream is throttled if the previous one still was, or if `was_cut` is true. `was_cut` means that a proxy
+        may have closed the previous stream because of a size limit.
+        """
         is_active = self.is_active or was_cut
         self.stop()
         self.is_active = is_active
         self._process.outgoing.step_bytes = PARCEL_BYTES if is_active else 0
 
     def note_request(self, request: pb.AttachRequest) -> None:
-        """Pause the messages after a full step, and before a large one."""
+        """Count the bytes of a request that is being sent on a throttled stream.
+
+        Sending pauses to wait for acknowledgements once `PARCEL_BYTES` of messages have been sent since the last pause.
+        It also pauses before a large message.
+        """
         outgoing = self._process.outgoing
         self._other_bytes += request.ByteSize() - outgoing.parcel_bytes
         if outgoing.parcel_bytes:
@@ -69,12 +98,15 @@ class Pacing:
             self.note_response()
 
     def note_response(self) -> None:
-        """Continue if the step has its receipts."""
+        """Check after a response from the router whether a throttled stream may send again.
+
+        It may once all message batches of its last step are acknowledged.
+        """
         if self._process.outgoing.is_paused and not self._awaiting_outbox():
             self._next_step()
 
     def stop(self) -> None:
-        """Return to full speed."""
+        """Stop throttling the stream to the router, and reset the byte counts."""
         self.is_active = False
         self._process.outgoing.step_bytes = self._sent_bytes = self._last_bytes = self._other_bytes = 0
         self._last = pb.Receipt()
@@ -90,6 +122,9 @@ class Pacing:
             self.stop()
 
     def _awaiting_outbox(self) -> Outbox | None:
-        """Return the outbox of the latest parcel, unless that has its receipt."""
+        """Return the send buffer that holds the most recently sent message batch, until the batch is acknowledged.
+
+        Returns None afterward.
+        """
         owned = self._process.outboxes.get(self._last.incarnation)
         return owned[0] if owned and owned[0].floor <= self._last.first else None

@@ -1,4 +1,4 @@
-"""`Process`: hosts threads, and attaches them to a router."""
+"""Defines `Process`, which hosts Router threads (named message endpoints) and connects them to a router."""
 
 from collections.abc import Sequence
 from typing import Self
@@ -13,7 +13,9 @@ from forebay.runtime.arguments import Directory
 
 
 class Process(BaseProcess):
-    """Hosts threads that exchange messages with each other and, through a router, with other processes.
+    """Hosts Router threads, which are named endpoints that send and receive messages.
+
+    They exchange messages with each other directly, and with the Router threads of other processes through a router.
 
         async with Process.connect("127.0.0.1:7720", "greeter") as process:
 
@@ -26,10 +28,12 @@ class Process(BaseProcess):
             greeter.ended.add_done_callback(lambda _: stop.set())
             await stop.wait()
 
-    If the connection fails, the process attaches again, to another router if it has several. It then retransmits
-    unacknowledged messages, and recipients discard duplicates. Leaving the context successfully lets the threads
-    finish their queues, and waits for the receipts of their messages, each for `shutdown_timeout`. Await `flush` first
-    to wait for as long as the recipients need.
+    If the connection fails, the process reconnects, to another router if it has several. It then retransmits
+    unacknowledged messages, and recipients discard duplicates.
+
+    When the block ends without an error, the Router threads first handle their queued messages. The process then waits
+    for the acknowledgements of the messages that they sent. Each of these two waits lasts at most `shutdown_timeout`.
+    Await `flush` first to wait for as long as the recipients need.
     """
 
     def __init__(
@@ -40,7 +44,10 @@ class Process(BaseProcess):
         settings: ProcessSettings | None = None,
         clock: Clock | None = None,
     ) -> None:
-        """Applications use `connect`."""
+        """Create a client process that will connect to one of `routers`.
+
+        Applications create a process with `Process.connect`.
+        """
         if settings is None or clock is None:
             raise TypeError("Process() does not take an address: use Process.connect(address, name)")
         super().__init__(name, settings, clock)

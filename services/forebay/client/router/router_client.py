@@ -36,7 +36,9 @@ class RouterClient(ServiceClient):
             return await self._stub().GetRouter(pb.GetRouterRequest(), timeout=TIMEOUT)
 
     async def threads(self, prefix: str = "") -> AsyncIterator[pb.ThreadStatus]:
-        """List the threads of the domain, fetching them page by page.
+        """List the Router threads (named message endpoints) of all routers in this router's domain.
+
+        They are fetched page by page.
 
         Args:
             prefix: List only threads whose names start with this.
@@ -110,7 +112,7 @@ class RouterClient(ServiceClient):
             return (await self._stub().ClearAlarm(request, timeout=TIMEOUT)).alarm
 
     async def trace(self, address: str = "") -> AsyncIterator[pb.TraceResponse]:
-        """Watch messages as they pass the router.
+        """Stream a trace of the messages that pass through the router.
 
         Args:
             address: Trace only messages from or to this thread or group, as `name@domain`. By default, trace all.

@@ -1,7 +1,8 @@
-"""Opens an `Attach` stream over a socket that a router has offered, with the interface of a gRPC call.
+"""Opens an `Attach` stream over a plain socket, which a router offers as an alternative to gRPC.
 
-A process that has dialed another port than the router's own stays on gRPC, so that it does not bypass a proxy or a
-tunnel. One that dials loopback, or uses no TLS, accepts only the router that made the offer.
+The stream has the same interface as a gRPC call. A client that connected to a port other than the router's own keeps
+using gRPC, so that it does not bypass a proxy or a tunnel. A client that connected over loopback or without TLS checks
+that the socket leads to the same router that offered it.
 """
 
 import asyncio
@@ -24,13 +25,19 @@ _CODES = {code.value[0]: code for code in grpc.StatusCode}
 
 
 class SocketCall(FrameConnection[pb.AttachResponse]):
-    """The client's side of the stream."""
+    """The client's stream to a router over a plain socket.
+
+    It carries the same messages as the gRPC method `Attach`, and has the same interface as a gRPC call.
+    """
 
     def __init__(self) -> None:
         super().__init__(pb.AttachResponse.FromString, MESSAGE_LIMIT)
 
     async def read(self) -> Any:
-        """Return the next response, or gRPC's EOF after a clean end. Raises `AioRpcError` after any other."""
+        """Return the router's next response, or `grpc.aio.EOF` if the stream has ended normally.
+
+        Raises `AioRpcError` if the stream has failed.
+        """
         try:
             return await self.__anext__()
         except FrameError as error:
@@ -48,7 +55,7 @@ class SocketCall(FrameConnection[pb.AttachResponse]):
         return grpc.aio.EOF
 
     async def write(self, request: pb.AttachRequest) -> None:
-        """Send a request, without flow control."""
+        """Write a request to the router's socket, without waiting for the socket's buffer to drain."""
         self.send(request)
 
     def cancel(self) -> None:
@@ -57,9 +64,10 @@ class SocketCall(FrameConnection[pb.AttachResponse]):
 
 
 async def connect(offer: pb.SocketOffer, channel: ClientChannel) -> SocketCall | None:
-    """Connect to the Unix socket if the router is on this machine, or else to its TCP port.
+    """Connect to a plain socket that the router offers as an alternative to gRPC.
 
-    Returns None if the offer has nothing for this process. Raises `OSError` if a connection fails.
+    It uses the Unix socket if the router is on this machine, or else the TCP port. Returns None if this process can use
+    neither. Raises `OSError` if a connection fails.
     """
     host, port = dialed = _dialed(channel)
     if port != offer.grpc_port or channel.uses_machine_cas:  # Without a client certificate, a proxy is in between.
@@ -82,9 +90,10 @@ async def connect(offer: pb.SocketOffer, channel: ClientChannel) -> SocketCall |
 
 
 def required_id(offer: pb.SocketOffer, channel: ClientChannel) -> bytes:
-    """Return the ID that the router on the socket must have, or b"" if any with the verified name will do.
+    """Return the ID that the router must present on its plain (non-gRPC) socket, or b"" if none is needed.
 
-    Replicas share their name. But every service's certificate names localhost, so that identifies nothing.
+    No ID is needed if TLS verifies the router's host name, which all of its replicas share. The ID from the offer is
+    required without TLS. It is also required on loopback, because every service's certificate is valid for localhost.
     """
     return b"" if channel.secure and not _dialed(channel).is_loopback else offer.id
 
@@ -94,7 +103,10 @@ def _dialed(channel: ClientChannel) -> Address:
 
 
 def _connect_unix(socket_id: bytes) -> socket.socket | None:
-    """Return a connected socket, or None if the router is elsewhere. This never has to wait."""
+    """Connect to the router's Unix socket without blocking.
+
+    Returns None if the connection fails, for example because the router is on another machine.
+    """
     if not hasattr(socket, "AF_UNIX"):
         return None
     local = socket.socket(socket.AF_UNIX)

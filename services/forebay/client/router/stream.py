@@ -1,11 +1,14 @@
-"""A process's `Attach` stream: connects to a router, fails over and exchanges heartbeats.
+"""Keeps a client `Process` connected to a router, with failover and heartbeats on its `Attach` stream.
 
 - When a router is unavailable, the next one is tried at once. The process backs off only after all have failed.
-- The first attachment gives up after `retry_timeout`. Later ones never do, because the process holds messages.
-- After a cut that a proxy's size limit may have caused, the next stream is paced. A message that a proxy keeps refusing
-  is dropped with a notice, because it would block all later ones.
-- Before a router stops, the process stops writing and reads the stream to its end, so that no receipt is lost.
-- If a socket that the router has offered fails, the process uses gRPC, which either works or reports the cause.
+- The first connection gives up after `retry_timeout`. Reconnecting has no time limit, because the process still has
+  messages to deliver. A permanent error ends both.
+- If a proxy may have closed a stream because of a size limit, the next stream is throttled. A message that the proxy
+  keeps refusing is dropped and reported, because it would otherwise block all later messages.
+- When a router is about to stop, the process stops writing and reads the stream to its end, so that no acknowledgement
+  is lost.
+- A router may offer a plain socket as an alternative to gRPC. If that socket fails, the process falls back to gRPC,
+  which either works or reports the cause.
 """
 
 import asyncio
@@ -38,22 +41,29 @@ Call = grpc.aio.StreamStreamCall[Any, pb.AttachResponse] | SocketCall
 
 ATTACH = f"/{pb.DESCRIPTOR.services_by_name['RouterService'].full_name}/Attach"
 MAX_RECEIPT_DELAY = 0.01
-"""Maximum seconds that a receipt waits for other traffic.
+"""Maximum seconds for which an acknowledgement waits to be sent together with other traffic.
 
-This exceeds most round trips: alone, a receipt costs as much as a message, but piggybacked it costs almost nothing.
+The delay is longer than most round trips. An acknowledgement that is sent alone costs as much as a message, but one
+that travels with a message costs almost nothing.
 """
 LEAVE_SECONDS = 5.0
-"""Time to wait for the router to close the stream after the process has ended its own side."""
+"""Seconds to wait for the router to close the stream after this process has closed its own side."""
 SOCKET_SECONDS = 5.0
-"""Time to attach over a socket that a router has offered, before gRPC is used instead."""
+"""Timeout in seconds for connecting to the plain socket that a router offers as an alternative to gRPC.
+
+If the timeout passes, the client uses gRPC.
+"""
 SOCKET_RETRY_SECONDS = 300.0
-"""Time for which the sockets of a router are not tried again after that timeout, which suggests a firewall."""
+"""Seconds for which the client uses only gRPC after a connection to a router's plain socket has timed out.
+
+Such a timeout suggests that a firewall blocks the socket.
+"""
 
 log = LibraryLogger(__name__)
 
 
 class RouterStream:
-    """Keeps a process attached to one of its routers."""
+    """Keeps a client `Process` connected to one of its routers, and reconnects when the stream breaks."""
 
     def __init__(self, process: BaseProcess, channels: Sequence[ClientChannel]) -> None:
         """Take ownership of the channels; `close` closes them."""
@@ -61,7 +71,7 @@ class RouterStream:
         self.attached = asyncio.Event()
         """Set while the process is attached."""
         self.attachments = 0
-        """Number of successful attachments so far."""
+        """Number of times that this process has successfully connected to a router."""
         self._process = process
         self._channels = channels
         self._attempt = 0
@@ -69,10 +79,13 @@ class RouterStream:
         self._heartbeat_due = False
         self._leaving = False
         self._has_left = False
-        """Whether the current stream has reported that the process is leaving."""
+        """Whether this process has told the router on the current stream that it is shutting down."""
         self._stop_due = False
         self._has_stopped = False
-        """Whether the current stream has confirmed that its router may stop."""
+        """Whether this process has answered the router's shutdown notice on the current stream.
+
+        After that answer, it sends nothing more on the stream.
+        """
         self._last_heard = 0.0
         self._beating: asyncio.Future[None] | None = None
         self._unannounced_bytes = 0
@@ -89,7 +102,10 @@ class RouterStream:
         self._reconnect_retry = StreamRetry("attaching", settings.backoff, math.inf, clock)
 
     async def run(self) -> None:
-        """Attach and reattach until the process leaves. Raises `ServiceError` if no router accepts it."""
+        """Attach and reattach until the process leaves.
+
+        Raises `ServiceError` on a permanent error, or if the first connection does not succeed within `retry_timeout`.
+        """
         while not self._leaving:
             channel = self._channels[self._attempt % len(self._channels)]
             self._attempt += 1
@@ -113,7 +129,10 @@ class RouterStream:
             await self._give_up_if_refused(parcel, channel)
 
     async def _give_up_if_refused(self, parcel: SentParcel, channel: ClientChannel) -> None:
-        """Give up the message at which a stream was cut, if calls of its size keep being refused."""
+        """Test whether a proxy refuses a message batch as too large, after the stream broke while sending it.
+
+        If the proxy has refused the batch repeatedly, drop the batch.
+        """
         receipt = parcel.receipt
         outcome = await probe_size(channel, ATTACH, parcel.size + parcel.other_bytes)
         if reason := self._resending.refusal(outcome, (receipt.incarnation, receipt.first), parcel.size):
@@ -124,7 +143,7 @@ class RouterStream:
             self._process.outgoing.prefer(parcel.outbox)  # It may fit at the start of a stream.
 
     async def _attach(self, channel: ClientChannel) -> None:
-        """Run one stream until it ends."""
+        """Open one stream to a router, over gRPC or a plain socket that it offers, and run it until it ends."""
         process, stub = self._process, RouterServiceStub(channel.get())
         wants_socket = (
             process.settings.sockets and self._grpc_until.get(channel, -math.inf) <= process.clock.monotonic()
@@ -145,7 +164,7 @@ class RouterStream:
             self._call = None
 
     async def _greet(self, call: Call, hello: pb.Hello) -> tuple[Call, pb.AttachResponse]:
-        """Make a new stream the current one, and return it with its first response."""
+        """Replace the current stream with `call`, send the Hello, and return the call with the router's response."""
         self.cut()
         self._call = call
         hello.process, hello.incarnation = self._process.name, self._process.incarnation
@@ -162,7 +181,10 @@ class RouterStream:
     async def _greet_on_socket(
         self, offer: pb.SocketOffer, channel: ClientChannel
     ) -> tuple[Call, pb.AttachResponse] | None:
-        """Like `_greet`, but return None after any failure. gRPC then either works or reports the cause."""
+        """Open a stream on the router's socket and send the Hello.
+
+        Returns None after any failure, and the caller then uses gRPC.
+        """
         try:
             async with asyncio.timeout(SOCKET_SECONDS):
                 call = await connect(offer, channel)
@@ -187,7 +209,7 @@ class RouterStream:
         self.attached.set()
 
     async def _exchange(self, call: Call, first: pb.AttachResponse) -> None:
-        """Write and read until the stream ends or the process leaves."""
+        """Exchange messages with the router until the stream ends or this process shuts down."""
         self._start_heartbeats(call, first.welcome)
         receiving = asyncio.ensure_future(self._receive(call, first))
         receiving.add_done_callback(lambda _: self._wakeup.set())
@@ -212,7 +234,7 @@ class RouterStream:
         self._beating = asyncio.ensure_future(self._heartbeat(call, terms))
 
     async def _write(self, call: Call, receiving: asyncio.Future[None]) -> None:
-        """Send requests until the stream has ended or the process has left."""
+        """Send requests to the router, until the stream ends or this process has announced its shutdown."""
         outgoing, self._has_left = self._process.outgoing, False
         if isinstance(call, SocketCall):
             call.accept, call.pull, outgoing.wake = partial(self._handle, call), self._take, call.wake
@@ -233,7 +255,10 @@ class RouterStream:
             await self._wakeup.wait()
 
     def _take(self) -> Sequence[pb.AttachRequest]:
-        """Return the next request, after its announcement if it is large; nothing if there is none."""
+        """Return the next requests to write to the router. The result is empty if there is nothing to send.
+
+        Before a large request, the result has an extra request that tells the router its size.
+        """
         outgoing = self._process.outgoing
         if self._has_left or self._has_stopped:
             return ()
@@ -319,7 +344,11 @@ class RouterStream:
         self._process.outgoing.wake()
 
     def _restart_leave_timer(self) -> None:
-        """Limit the time for the current request. A slow router gets the backlog, but a stalled one is not awaited."""
+        """Restart the timeout for writing one request while the process is shutting down.
+
+        Each request gets a new timeout. A slow router therefore receives all remaining messages, while the stream to a
+        stalled router is cancelled.
+        """
         if self._leave_timer:
             self._leave_timer.cancel()
         seconds = HANDSHAKE_SECONDS + transfer_seconds(self._process.outgoing.parcel_bytes)
@@ -335,7 +364,10 @@ class RouterStream:
 
 
 async def _finish(call: Any) -> None:
-    """End a stream that has served its purpose. A proxy may pass on the router's end only after the process's own."""
+    """Close the sending side of a stream that is no longer needed, and wait briefly for the router to end it.
+
+    Some proxies forward the router's end of the stream only after the client has closed its own side.
+    """
     with suppress(AioRpcError, asyncio.InvalidStateError, TimeoutError), cancellable():
         async with asyncio.timeout(LEAVE_SECONDS):
             await call.done_writing()

@@ -1,4 +1,7 @@
-"""Ends the calls that wait for a primary which has been replaced. A lost node closes no connection itself."""
+"""Interrupts calls that are still waiting for a Store's old primary pod after a failover.
+
+They would otherwise hang, because a machine that has failed does not close its connections.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
@@ -22,18 +25,27 @@ from forebay.runtime.grpc.cancellation import failed
 from forebay.runtime.grpc.login_metadata import Metadata
 
 Stream = Callable[[StoreServiceStub], Awaitable[None]]
-"""Runs one Publish or Consume stream."""
+"""A coroutine function that opens a Publish or Consume gRPC stream on a Store stub, and runs it to its end."""
 R = TypeVar("R")
 
 STREAMING_METHODS = ("Publish", "Consume")
 DESCRIPTION_SECONDS = 1.0
-"""Unary calls ask for a description of the primary at most this often."""
+"""Minimum seconds between two requests for the identity of the Store's primary pod.
+
+The client adds such a request to an ordinary unary call.
+"""
 SLOW_CALL_SECONDS = 0.25
-"""A unary call that is answered sooner does not pay for starting a watch."""
+"""Seconds that a unary call waits for its response before the client starts watching for a failover.
+
+Calls that finish sooner avoid the cost of the watch.
+"""
 
 
 class PrimaryReplacedError(AioRpcError):
-    """A call was interrupted as if it had lost its connection, and has to be repeated."""
+    """A call was interrupted because another pod has become the Store's primary.
+
+    The caller has to repeat it, as after a lost connection.
+    """
 
 
 @dataclass(eq=False, slots=True)
@@ -41,30 +53,44 @@ class _GuardedCall:
     scope: asyncio.Timeout
     is_referred: bool
     primary: Primary | None = None
-    """The pod whose replacement ends it; None if a mirror ends it anyway."""
+    """The Store's primary pod that this call is connected to. The call is interrupted if that pod is replaced.
+
+    None if the call goes through a mirror, because the mirror then ends the call itself.
+    """
     reading_headers: "asyncio.Task[None] | None" = None
 
 
 class CallGuard:
-    """Watches the primary for as long as a stream has reached it directly, or a call may have and has no answer."""
+    """Interrupts a client's calls to a Store's primary pod when a failover replaces that pod.
+
+    It watches for a failover while a stream is connected directly to the primary. It also watches while a unary call
+    that is safe to repeat, and may have reached the primary, has had no response for `SLOW_CALL_SECONDS`.
+    """
 
     def __init__(self, bootstrap: ClientChannel, connect: Callable[[str], ClientChannel] | None) -> None:
-        """`connect` opens a channel to a pod; None if the client may use only its bootstrap address."""
+        """Create a guard that interrupts a client's calls when the Store's primary pod is replaced.
+
+        `bootstrap` is the channel to the address that the client was created with. The function `connect` opens a
+        channel to a specific pod. It is None if the client may not connect to pods directly.
+        """
         self._bootstrap = bootstrap
         self._connect = connect
         self._latest: Primary | None = None
         self._asked_at = -inf
         self._loop: asyncio.AbstractEventLoop | None = None
-        """The loop of the following calls and tasks."""
+        """The event loop that `_calls`, `_watches` and `_tasks` belong to."""
         self._calls: set[_GuardedCall] = set()
         self._watches: dict[Primary, asyncio.Task[None]] = {}
         self._tasks: set[asyncio.Task[None]] = set()
-        """Those watches, the ones that are ending, and the readers of finished calls' headers."""
+        """The background tasks that `close` awaits. They watch for a failover, or read the headers of responses."""
 
     async def run(
         self, stream: Stream, stub: StoreServiceStub, metadata: Metadata = (), *, is_referred: bool = False
     ) -> None:
-        """Run a stream, which fails like a lost connection if a mirror reports a successor."""
+        """Run a gRPC stream to the Store, and interrupt it if a mirror pod reports a failover.
+
+        The interruption raises the same error as a lost connection.
+        """
         self._move_to_running_loop()
         guarded = _GuardedCall(asyncio.timeout(None), is_referred, None if is_referred else self._latest)
         stub = copy(stub)
@@ -77,9 +103,10 @@ class CallGuard:
     async def run_call(
         self, call: Callable[[StoreServiceStub], Awaitable[R]], stub: StoreServiceStub, *, is_repeatable: bool
     ) -> R:
-        """Make a call with one request. A repeatable one raises `PrimaryReplacedError` if a mirror reports a successor.
+        """Make a unary gRPC call to the Store.
 
-        No other is interrupted, because it may already have reached that successor.
+        If `is_repeatable` is set and a mirror pod reports a failover, the call raises `PrimaryReplacedError`. A call
+        that is unsafe to repeat is never interrupted, because it may already have reached the new primary.
         """
         self._move_to_running_loop()
         if monotonic() >= self._asked_at + DESCRIPTION_SECONDS:
@@ -117,14 +144,17 @@ class CallGuard:
                 self._update_watches()
 
     async def close(self) -> None:
-        """End the watches."""
+        """Stop watching for a failover of the primary, and wait until the background tasks have exited."""
         self._move_to_running_loop()
         self._calls.clear()
         self._update_watches()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     def _move_to_running_loop(self) -> None:
-        """Give up the calls and tasks of an earlier loop, because no other can interrupt or await them."""
+        """If the client now runs on another event loop, forget the calls and tasks of the previous loop.
+
+        They cannot be interrupted or awaited from the new one.
+        """
         loop = asyncio.get_running_loop()
         if loop is not self._loop:
             for task in self._tasks:
@@ -181,7 +211,7 @@ class CallGuard:
         self._update_watches()
 
     def _update_watches(self) -> None:
-        needed = {each.primary for each in self._calls if each.primary}
+        needed = {call.primary for call in self._calls if call.primary}
         for primary in self._watches.keys() - needed:
             self._watches.pop(primary).cancel()
         for primary in needed - self._watches.keys():
@@ -195,12 +225,16 @@ class CallGuard:
         return task
 
     def _leave(self, primary: Primary, reporter: ClientChannel) -> None:
-        """End a primary's guarded calls. Others may finish: the messages of a Get are lost if its response is."""
+        """Interrupt the streams and safely repeatable calls to `primary`, which a failover has replaced.
+
+        Calls that cannot be repeated safely are left to finish. For example, a Get removes messages from their queue,
+        so they would be lost if its response were dropped.
+        """
         if primary not in self._watches:
             return
         if self._latest and self._latest.epoch == primary.epoch:
             self._latest = None
             self._bootstrap.adopt(reporter)  # A new connection could lead to the lost node again.
-        for each in self._calls:
-            if each.primary == primary and not each.scope.expired():
-                each.scope.reschedule(0)
+        for call in self._calls:
+            if call.primary == primary and not call.scope.expired():
+                call.scope.reschedule(0)

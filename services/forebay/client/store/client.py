@@ -58,7 +58,7 @@ R = TypeVar("R")
 MAX_REDIRECTS = 3
 """Maximum number of times that a call is redirected to another pod."""
 SUCCESSOR_SECONDS = 5.0
-"""Time for which a repeated call waits for a successor that a mirror has reported, but that does not serve yet."""
+"""Seconds for which a call is retried after a failover, until the Store's new primary pod starts serving."""
 SUCCESSOR_POLL_SECONDS = 0.1
 DEFAULT_PREFETCH = 256
 MAX_PREFETCH = 65_535
@@ -87,7 +87,10 @@ class Store(TopologyCalls, Closing):
         publish_settings: PublishSettings | None = None,
         consume_settings: ConsumeSettings | None = None,
     ) -> None:
-        """Take ownership of `route`. Applications use `connect`."""
+        """Create a client that reaches the Store through `route`, and later closes that route's connections.
+
+        Applications create a client with `connect`.
+        """
         refuse_address(route, type(self))
         self._route = route
         self._publish_settings = publish_settings
@@ -96,10 +99,17 @@ class Store(TopologyCalls, Closing):
         self._publishers: WeakSet[Publisher] = WeakSet()
         self._consumers: WeakSet[Consumer] = WeakSet()
         self._requesters: dict[str, Requester] = {}
-        """One for each virtual host, by the name of `DIRECT_REPLY_TO` there."""
+        """One `Requester` for each virtual host, which receives the replies to this client's requests.
+
+        The key is the name of the `DIRECT_REPLY_TO` queue in that virtual host.
+        """
         self._has_chosen_host = False
         self._handover_left: float | None = None
-        """Seconds that the successful end of a block has left for the messages that a subclass sends in `close`."""
+        """Seconds that `close` may still wait for published messages to be stored, or None if it need not wait.
+
+        It is set when an `async with` block ends successfully. A subclass's `close` may publish further messages after
+        that, and this time lets them be stored too.
+        """
 
     @classmethod
     def connect(
@@ -171,7 +181,10 @@ class Store(TopologyCalls, Closing):
 
     @property
     def problem(self) -> str:
-        """Why calls are waiting, such as a refused connection or an alarm; empty if no reason is known."""
+        """The reason why this client's calls are waiting, such as a refused connection or a Store alarm.
+
+        It is empty if no reason is known.
+        """
         return self._route.channel.problem
 
     async def __aexit__(
@@ -184,14 +197,19 @@ class Store(TopologyCalls, Closing):
             await self.close()
 
     async def _prepare_end(self) -> None:
-        """Hand over the outstanding messages, but close nothing, because the `close` of a subclass may need it."""
+        """Wait up to `HANDOVER_SECONDS` for the Store to confirm the messages that were published.
+
+        Nothing is closed yet, because a subclass's `close` may still use the client.
+        """
         deadline = monotonic() + HANDOVER_SECONDS
         await self._hand_over(HANDOVER_SECONDS)
         self._handover_left = max(0.0, deadline - monotonic())
 
     async def _hand_over(self, seconds: float) -> None:
         await asyncio.sleep(0)  # A task that was just created for `publish` has yet to submit its message.
-        await asyncio.gather(*[each._hand_over(seconds) for each in self._publishers if each._is_usable()])
+        await asyncio.gather(
+            *[publisher._hand_over(seconds) for publisher in self._publishers if publisher._is_usable()]
+        )
 
     async def close(self) -> None:
         """Close all calls and connections. Messages that `publish` has not sent yet are discarded."""
@@ -199,7 +217,7 @@ class Store(TopologyCalls, Closing):
         try:
             if seconds is not None:
                 await self._hand_over(seconds)
-                await asyncio.gather(*[each.close() for each in self._publishers if each._is_usable()])
+                await asyncio.gather(*[publisher.close() for publisher in self._publishers if publisher._is_usable()])
         finally:
             await self._close_connections()
 
@@ -314,11 +332,13 @@ class Store(TopologyCalls, Closing):
             name: Publisher name. Repeating a failed call with the same name, `first` and messages adds no duplicates.
             first: Sequence number of the first message. To resume, pass `last_number(name) + 1`.
             settings: Batch, window and retry settings.
-            keep_key_order: Pass False to store the later messages of a refused one's ordering key too.
+            keep_key_order: Pass False to store later messages even if an earlier one with their ordering key was
+                refused.
 
         Raises:
-            NotStoredError: A message was unrouted or refused. The others are stored, except for those that its `held`
-                counts. Only a message above 64 MiB ends the call at once.
+            NotStoredError: A message was unrouted or refused. The other messages are still stored, except those refused
+                to keep their key's order, which the error's `held` attribute counts. Only a message above 64 MiB ends
+                the call at once.
             UnavailableError: The store stayed unavailable for the whole retry timeout.
         """
         publisher = self.publisher(name, first, settings, keep_key_order=keep_key_order)
@@ -331,7 +351,11 @@ class Store(TopologyCalls, Closing):
             raise
 
     def _ordered_publisher(self, name: str, first: int, **options: Any) -> Publisher:
-        """`forebay-spark` 0.7.0 calls this, and does not pin the version of the client beside it."""
+        """Create a publisher with `keep_key_order=True`.
+
+        This method is kept for `forebay-spark` 0.7.0, which calls it and can be installed with any version of this
+        client.
+        """
         return self.publisher(name, first, keep_key_order=True, **options)
 
     def _shared_publisher(self) -> Publisher:
@@ -416,7 +440,9 @@ class Store(TopologyCalls, Closing):
         content_type: str = "",
         content_encoding: str = "",
     ) -> bool:
-        """Answer a request, and wait until the reply is stored. A worker's handler uses `Delivery.reply` instead.
+        """Send the reply to a request message, and wait until the reply is stored.
+
+        Inside a worker's handler, use `Delivery.reply`.
 
         Args:
             request: The delivery of the request. Acknowledge it afterwards.
@@ -450,7 +476,8 @@ class Store(TopologyCalls, Closing):
     ) -> list[pb.Confirm]:
         """Publish messages in one request, and wait for their outcomes.
 
-        A failed request is not retried. One with an `origin` moves to the successor of a primary that has gone silent.
+        A failed request is not retried. However, if the Store fails over while a request with an `origin` is waiting,
+        the request is sent again to the new primary.
 
         Args:
             messages: The messages, which may be serialized already; at most 64 MiB in total.
@@ -465,7 +492,7 @@ class Store(TopologyCalls, Closing):
             ServiceError: The call failed. The messages may or may not be stored.
             ProtocolError: The store left messages without an outcome.
         """
-        contents = [each if isinstance(each, bytes) else serialize(each) for each in check_messages(messages)]
+        contents = [item if isinstance(item, bytes) else serialize(item) for item in check_messages(messages)]
         request = pb.PublishRequest(origin=origin, forwarding=forwarding).SerializeToString()
         request += proto_wire.repeated(MESSAGES, contents)
         return await self._publish_request(request, len(messages), on_blocked, is_repeatable=origin is not None)
@@ -492,7 +519,7 @@ class Store(TopologyCalls, Closing):
             ServiceError: The call failed. The messages may or may not be stored.
             ProtocolError: The store left messages without an outcome.
         """
-        contents = [each if isinstance(each, bytes) else serialize(each) for each in check_messages(messages)]
+        contents = [item if isinstance(item, bytes) else serialize(item) for item in check_messages(messages)]
         migration = pb.Migration(queue=as_name("queue", queue)).SerializeToString()
         migration += proto_wire.repeated(pb.Migration.MESSAGES_FIELD_NUMBER, contents)
         request = pb.PublishRequest(origin=origin).SerializeToString()
@@ -537,15 +564,16 @@ class Store(TopologyCalls, Closing):
         """Create a publisher, which pipelines many messages over one stream.
 
         Args:
-            name: Publisher name for deduplication. A queue skips a message that it has stored under this name and
-                number, and refuses a different one. Defaults to a random name. While another publisher has the name,
-                this one waits for the retry timeout.
+            name: Publisher name for deduplication; random by default. If a queue has already stored a message with this
+                name and sequence number, it skips an identical message. It refuses a different one if the number was
+                used recently, and may otherwise skip it too. While another publisher uses the name, this one waits, up
+                to the retry timeout.
             first: Sequence number of the first message; 1 by default.
             settings: Batch, window and retry settings.
             exclusive: Pass False if all publishers with this name send the same message under each number. They may
                 then run at the same time, and the store compares only the numbers.
-            keep_key_order: After a refusal, hold back this publisher's later messages with the same ordering key, as
-                `publish_many` does. Send them all again with a new publisher.
+            keep_key_order: If a message is refused, also refuse this publisher's later messages with the same ordering
+                key, as `publish_many` does. To send the refused messages again, use a new publisher.
 
         Returns:
             The publisher, to be used with `async with`.
@@ -562,7 +590,8 @@ class Store(TopologyCalls, Closing):
             name: The publisher's name.
 
         Returns:
-            The number, or 0 if no queue remembers the name. Lower numbers that were never confirmed may be missing.
+            The sequence number, or 0 if no queue remembers the name. A message with a lower number may still be
+            missing if it was never confirmed.
         """
         request = pb.GetPublisherRequest(publisher=as_name("name", name))
         return (await self._inspect(lambda stub: stub.GetPublisher(request, timeout=TIMEOUT))).last_number
@@ -605,12 +634,13 @@ class Store(TopologyCalls, Closing):
             no_ack: Acknowledge deliveries automatically when the store sends them (at-most-once delivery).
             priority: Consumer priority. Higher priorities are served first.
             settings: Settlement batching and retry settings.
-            backoff: Let a requeued message wait for a growing delay while later ones proceed, as in a worker.
-                Otherwise it is delivered again first.
-            forwarding: The consumer only passes messages on, so the queue's `ackTimeout` and `deliveryLimit` do not
-                apply to it. It needs `exclusive`.
-            whole_prefetch: The program works on `prefetch` deliveries at once, so a queue with an ordering key gives it
-                that many from the start. Stores before 0.8.0 ignore it.
+            backoff: Redeliver a requeued message after a growing delay, while later messages proceed, as a worker does.
+                Otherwise a requeued message is redelivered before later ones, unless the queue or the `requeue` call
+                sets a delay. A queue with `singleActiveConsumer` ignores this option.
+            forwarding: Set this if the consumer only forwards messages to another destination. The queue's `ackTimeout`
+                and `deliveryLimit` then do not apply to it. Requires `exclusive`.
+            whole_prefetch: Set this if the program processes `prefetch` deliveries at once. A queue with an ordering
+                key then delivers that many from the start. Stores before 0.8.0 ignore it.
 
         Returns:
             The consumer, to be iterated with `async for` inside `async with`.
@@ -685,7 +715,7 @@ class Store(TopologyCalls, Closing):
 
         Raises:
             NotFoundError: The queue does not exist.
-            FailedPreconditionError: The queue has an exclusive consumer.
+            FailedPreconditionError: The queue has an exclusive consumer or an ordering key, or is claimed.
         """
         count = as_integer("count", count or 0, 0, MAX_GET_COUNT)
         request = pb.GetRequest(queue=queue, count=count, max_response_bytes=LARGE_MESSAGE_LIMIT)
@@ -726,13 +756,16 @@ class Store(TopologyCalls, Closing):
 
         Raises:
             NotFoundError: The queue does not exist.
+            FailedPreconditionError: The queue is claimed.
         """
         return (await self._call(lambda stub: stub.Purge(pb.PurgeRequest(queue=queue), timeout=TIMEOUT))).removed
 
     async def resend(self, queue: str = "amq.set-aside", *, source: str = "") -> int:
-        """Resend the dead letters that were set aside, each to the current target of its original queue.
+        """Retry the dead letters that could not be routed, which the Store keeps in `amq.set-aside`.
 
-        Each dead letter is tried once. A dead letter that no target takes stays set aside, and keeps its order.
+        Each goes to the current dead-letter target of its original queue.
+
+        Each dead letter is tried once. Those that still cannot be routed stay in `queue`, in the same order.
 
         Args:
             queue: `amq.set-aside` or `amq.set-aside.kept` of a virtual host.
@@ -756,30 +789,33 @@ class Store(TopologyCalls, Closing):
         return resent
 
     async def claim(self, queue: str, owner: str) -> int:
-        """Claim a durable queue in order to read it by position. Until `release`, nobody else can remove messages.
+        """Claim a durable queue, so that one reader can read ranges of its messages by position.
+
+        A position is a message's offset in the queue. No other client can consume or purge the queue until `release` is
+        called, but the queue's own TTL and length limits still apply.
 
         Args:
             queue: Name of the queue.
             owner: Name of the reader. The same owner may claim the queue again, which invalidates its earlier tokens.
 
         Returns:
-            The token for `positions` and `commit`.
+            A token that proves the claim. Pass it to the methods `positions` and `commit`.
 
         Raises:
             NotFoundError: The queue does not exist.
-            FailedPreconditionError: The queue has consumers or another owner, or is not durable.
+            FailedPreconditionError: The queue has consumers, another owner or an ordering key, or is not durable.
         """
         request = pb.ClaimQueueRequest(queue=queue, owner=owner)
         return (await self._call(lambda stub: stub.ClaimQueue(request, timeout=TIMEOUT))).token
 
     async def release(self, queue: str) -> str:
-        """End the claim on a queue, whoever owns it.
+        """End the exclusive claim that a reader has taken on a queue with `claim`. This works for any reader's claim.
 
         Args:
             queue: Name of the queue.
 
         Returns:
-            The former owner; empty if the queue was not claimed.
+            The name of the reader that held the claim; empty if the queue was not claimed.
 
         Raises:
             NotFoundError: The queue does not exist.
@@ -797,15 +833,19 @@ class Store(TopologyCalls, Closing):
         period: int = 0,
         observe: bool = False,
     ) -> pb.GetPositionsResponse:
-        """Return the positions that a queue holds.
+        """Return the range of message positions (offsets) in each priority level of a queue.
 
         Args:
             queue: Name of the queue.
             token: Token from `claim`. Only positions that were returned for a token can be committed.
-            incarnation: Incarnation from an earlier call, to detect a queue that was created again or restored.
-            reached: The reader's position in each level, to detect a return to a volume snapshot as well.
-            period: The `period` of the response that `reached` came from, in case another reader has read since.
-            observe: For a reader without a claim: never assign the returned positions to other messages.
+            incarnation: The `incarnation` ID from an earlier response. It changes when the queue is created again or
+                restored, and the call then fails.
+            reached: The position that the reader has reached in each priority level. It lets the Store also detect that
+                it was rolled back to a volume snapshot.
+            period: The `period` of the response that `reached` came from. With it, a rollback is detected even if
+                another reader has read further since.
+            observe: For a reader that has not called `claim`: make the Store guarantee that it never reuses the
+                returned positions for other messages.
 
         Returns:
             The queue's ID and incarnation, and the positions of each priority level.
@@ -868,13 +908,16 @@ class Store(TopologyCalls, Closing):
         return page
 
     async def commit(self, queue: str, token: int, positions: Sequence[int], *, incarnation: str = "") -> int:
-        """Remove the processed messages from a claimed queue. The call is safe to repeat.
+        """Remove the messages that a reader has processed from a queue that it holds through `claim`.
+
+        The call is safe to repeat.
 
         Args:
             queue: Name of the queue.
             token: Token from `claim`.
-            positions: Each position removes all messages before it in its own priority level.
-            incarnation: Incarnation that the positions were read from. Pass it if they come from an earlier run.
+            positions: Offsets in the queue. For each one, the earlier messages of the same priority are removed.
+            incarnation: An ID from the method `positions`, which changes if the queue is created again or restored.
+                Pass it if the offsets come from an earlier run of your program.
 
         Returns:
             The number of messages that this call removed.

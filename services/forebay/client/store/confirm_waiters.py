@@ -13,61 +13,81 @@ STORED_OUTCOMES = frozenset({pb.OUTCOME_CONFIRMED, pb.OUTCOME_DUPLICATE})
 
 
 class Waiter(Protocol):
-    """The part of a future that receives an outcome."""
+    """The subset of `asyncio.Future` through which a caller receives an outcome."""
 
     def done(self) -> bool:
-        """Return whether it wants no result any more."""
+        """Return whether the waiter already has a result, or was cancelled."""
 
     def set_result(self, result: Any, /) -> None:
-        """Receive the result."""
+        """Pass the result to the caller that waits for a published message's confirm."""
 
     def set_exception(self, error: Exception, /) -> None:
         """Receive a failure."""
 
 
 class ConfirmWaiters:
-    """Futures that wait for outcomes, ordered by sequence number. Confirms must arrive in order."""
+    """Keeps the futures of callers that wait for the Store to confirm or refuse published messages.
+
+    The futures are ordered by sequence number. The Store's confirms must arrive in that order too.
+    """
 
     def __init__(self) -> None:
         self._waiting: list[tuple[int, int, bool, Waiter]] = []
-        """A heap of sequence number, arrival order, whether the waiter claims the outcome, and the future."""
+        """A heap with one entry for each caller that waits for a confirm from the Store.
+
+        An entry has four parts: the message's sequence number, a counter that breaks ties, a flag, and the caller's
+        future. The flag says that the caller handles a failure of the message itself.
+        """
         self._order = count()
         self._failed = 0
-        """Number of messages that were not stored and whose outcome no waiter claimed."""
+        """Number of failed messages that `raise_if_failed` has yet to report.
+
+        A message counts here if the Store did not store it and no caller was waiting for its individual outcome.
+        """
         self._first: pb.Confirm | None = None
-        """The confirm of the first such message."""
+        """The Store's confirm for the first failed message that `raise_if_failed` has yet to report, or None."""
         self._held = 0
         self._first_address = ""
         self._may_arrive = False
 
     @property
     def unreported(self) -> int:
-        """The number of failures that `raise_if_failed` has yet to report."""
+        """The number of messages that were not stored, and that `raise_if_failed` has yet to report."""
         return self._failed
 
     @property
     def abandoned(self) -> int:
-        """The number of messages without an outcome whose callers have timed out or were cancelled."""
+        """The number of unconfirmed messages whose `publish` callers have timed out or were cancelled."""
         return sum(claims and waiter.done() for *_, claims, waiter in self._waiting)
 
     def wait_for_outcome(self, number: int, waiter: Waiter) -> None:
-        """Have a waiter receive a message's confirm. The caller is responsible for handling a failure."""
+        """Register `waiter` to receive the Store's confirm for the message with the sequence number `number`.
+
+        The confirm may say that the message was not stored. The caller must then handle that failure itself.
+        """
         heapq.heappush(self._waiting, (number, next(self._order), True, waiter))
 
     def wait_through(self, number: int) -> asyncio.Future[None]:
-        """Return a future that resolves once all messages up to `number` have outcomes."""
+        """Return a future that completes once the Store has confirmed or refused all messages up to `number`."""
         waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         heapq.heappush(self._waiting, (number, next(self._order), False, waiter))
         return waiter
 
     def withdraw(self, end: int, settled: int) -> None:
-        """Note that no message from `end` on will be sent. `settled` is the first number without an outcome."""
-        self._waiting = [(min(each[0], end - 1), *each[1:]) for each in self._waiting]
+        """Stop waiting for the messages numbered `end` and above, which will never be sent.
+
+        `settled` is the first sequence number without an outcome.
+        """
+        self._waiting = [(min(entry[0], end - 1), *entry[1:]) for entry in self._waiting]
         heapq.heapify(self._waiting)
         self.confirm(pb.Confirm(first=settled, outcome=pb.OUTCOME_CONFIRMED))
 
     def confirm(self, confirm: pb.Confirm, address: str = "", *, may_arrive: bool = False) -> None:
-        """Resolve the waiters for a confirmed range. The other arguments describe messages that were not stored."""
+        """Process a confirm from the Store, and wake the callers that wait for its messages.
+
+        If the messages were not stored, their routing key (`address`) is saved for a later error. So is `may_arrive`,
+        which says that an earlier attempt may have stored them.
+        """
         claimed = 0
         while self._waiting and self._waiting[0][0] < confirm.first + confirm.count:
             _, _, claims, waiter = heapq.heappop(self._waiting)
@@ -90,7 +110,10 @@ class ConfirmWaiters:
         self._waiting.clear()
 
     def raise_if_failed(self) -> None:
-        """Raise `NotStoredError` if any unclaimed message has failed since the last call."""
+        """Raise `NotStoredError` if any message has failed to be stored since the last call of this method.
+
+        A failure is left out if a caller was waiting for that message's individual outcome.
+        """
         if self._first is None:
             return
         error = not_stored(self._failed, self._first, self._first_address, self._held)

@@ -15,34 +15,37 @@ log = LibraryLogger(__name__)
 
 
 class Settlements(Protocol):
-    """Takes the settlement of a delivery."""
+    """The interface through which a `Delivery` reports that it was acknowledged, requeued or rejected."""
 
     @property
     def lost(self) -> bool:
-        """Whether another consumer may get the message."""
+        """Whether this consumer has lost its hold on the message, so that the Store may deliver it to another one."""
 
     def ack(self, number: int) -> None:
-        """Take an acknowledgement."""
+        """Record the acknowledgement of the delivery with this number."""
 
     def requeue(self, number: int, delay_ms: int = 0) -> None:
-        """Take a requeue."""
+        """Record that the delivery with this number was requeued."""
 
     def reject(self, number: int) -> None:
-        """Take a rejection."""
+        """Record that the delivery with this number was rejected."""
 
 
 class HandlerRun(Protocol):
-    """A worker's record of a job."""
+    """The interface through which a `Delivery` tells a worker that its handler has started or ended."""
 
     def start(self) -> None:
-        """Record that the handler starts."""
+        """Record that the worker's handler has started to process the delivery."""
 
     def finish(self) -> None:
-        """Record that the handler has ended."""
+        """Record that the worker's handler has finished processing the delivery."""
 
 
 class SettlementBuffer:
-    """Buffers one stream's settlements and credit for the next request, and tracks which are durable."""
+    """Buffers a Consume stream's acks, requeues, rejections and flow-control credit for the next request.
+
+    It also tracks which of them the Store has reported as durable.
+    """
 
     def __init__(
         self,
@@ -52,9 +55,11 @@ class SettlementBuffer:
         on_missed: Callable[[Iterable[object]], None],
         current_task: Callable[[], object] = lambda: None,
     ) -> None:
-        """`on_first` is called for the first settlement after a request, and `on_batch` at `batch_size`.
+        """Create an empty buffer for acks, requeues and rejections (together called settlements).
 
-        `on_missed` is called when settlements may have been lost, with the tasks that made them.
+        `on_first` is called for the first settlement after each request. `on_batch` is called once `batch_size`
+        settlements are buffered. `on_missed` is called if settlements may have been lost, and receives the asyncio
+        tasks that made them.
         """
         self._batch_size = batch_size
         self._on_first = on_first
@@ -62,33 +67,43 @@ class SettlementBuffer:
         self._on_missed = on_missed
         self._current_task = current_task
         self._tasks: WeakSet[object] = WeakSet()
-        """The tasks that have settled since everything was last durable."""
+        """The asyncio tasks to notify if acks, requeues or rejections are lost with the stream.
+
+        A task is added when it acks, requeues or rejects a message. The set is cleared once the Store has reported all
+        of those as durable.
+        """
         self._last_task: object = None
         self._warned = False
         self._deferred: set[int] = set()
-        """Rejected deliveries whose dead letters are waiting in the store."""
+        """Delivery numbers of rejected messages that the Store has not finished dead-lettering."""
         self._acked: list[int] = []
         self._requeued: list[int] = []
         self._rejected: list[int] = []
         self._released: list[int] = []
         self._single_requeues: list[pb.Settlement] = []
-        """Requeues with options, which cannot join a run."""
+        """The buffered requeues that have options, such as a delay.
+
+        Each is sent as a separate entry, whereas ordinary requeues of consecutive deliveries are merged into a range.
+        """
         self.buffered = 0
-        """Number of settlements that are not in a request yet."""
+        """Number of acks, requeues and rejections that have not been put into a request yet."""
         self.restores_credit = False
-        """Whether each settlement grants credit for one more delivery."""
+        """Whether each ack, requeue or rejection also gives the Store flow-control credit for one more delivery."""
         self._credit = 0
         self._credit_bytes = 0
         self.submitted = 0
-        """Number of deliveries that the application has settled."""
+        """Number of deliveries that the application has acked, requeued or rejected on this stream."""
         self.durable = 0
-        """Number of settlements that the store has confirmed."""
+        """Number of this stream's acks, requeues and rejections that the Store has reported as durable."""
         self._asked = 0
-        """Number of settlements that the store has been asked to report."""
+        """The count of acks, requeues and rejections when the client last asked the Store which of them are durable."""
         self._wants_report = False
         self._wants_stop = False
         self.lost = False
-        """Whether the stream has ended. Messages with unconfirmed settlements may be redelivered."""
+        """Whether the Consume stream has ended.
+
+        Messages whose acknowledgements were not reported as durable may be redelivered.
+        """
 
     def ack(self, number: int) -> None:
         """Buffer an acknowledgement."""
@@ -111,38 +126,52 @@ class SettlementBuffer:
         self._count()
 
     def release(self, number: int) -> None:
-        """Buffer the return of a delivery on which no work has begun."""
+        """Buffer a request to put a delivery back into its queue, because no handler has started on it."""
         self._released.append(number)
         if not self.lost:  # No work is repeated, so there is nothing to warn of.
             self._count()
 
     def stop_deliveries(self) -> None:
-        """Have the next request end the deliveries, for which the store may still have credit."""
+        """Make the next request tell the Store to stop sending messages, even if flow-control credit remains."""
         self._wants_stop = True
         self._on_batch()
 
     def unsent_requeues(self) -> set[int]:
-        """Return the deliveries that were requeued or released, and are in no request yet."""
-        return {*self._requeued, *self._released, *(each.first for each in self._single_requeues)}
+        """Return the numbers of the deliveries whose return to the queue is buffered, but not in a request yet."""
+        return {*self._requeued, *self._released, *(entry.first for entry in self._single_requeues)}
 
     def mark_lost(self) -> None:
-        """Record that the stream has ended."""
+        """Record that the Consume stream has ended.
+
+        If the Store has not confirmed all acknowledgements as durable, report that some may have been lost.
+        """
         if not self.lost and self.durable < self.submitted:
             self._report_missed()
         self.lost = True
 
     @property
     def unanswered(self) -> bool:
-        """The store has yet to report some settlements as durable or deferred."""
+        """Whether some acks, requeues or rejections are still waiting for the Store's answer.
+
+        The Store answers that one is durable, or that a rejected message is still waiting to be dead-lettered.
+        """
         return not self.lost and self.durable + len(self._deferred) < self.submitted
 
     def ask_for_report(self) -> bool:
-        """Have the next request ask for a report, and return True, unless an earlier one covers all settlements."""
+        """Make the next request ask the Store which acks, requeues and rejections are durable.
+
+        Returns False, and asks nothing, if earlier requests have already asked about all of them. Otherwise returns
+        True.
+        """
         self._wants_report = self._asked < self.submitted
         return self._wants_report
 
     def answer(self, response: pb.ConsumeResponse) -> None:
-        """Note the settlements that the store reports."""
+        """Record which acks, requeues and rejections the Store's response reports as durable.
+
+        Also record the rejections that are not durable yet, because their dead letters still wait for the dead-letter
+        target.
+        """
         for run in response.deferred:
             self._deferred.update(range(run.first, run.first + run.count))
         for run in response.settled:
@@ -178,19 +207,25 @@ class SettlementBuffer:
             self._on_batch()
 
     def grant(self, credit: int) -> None:
-        """Buffer credit for more deliveries."""
+        """Buffer flow-control credit that lets the Store send `credit` more deliveries."""
         self._credit += credit
         if self._credit >= self._batch_size:
             self._on_batch()
 
     def grant_bytes(self, size: int, send_at: int) -> None:
-        """Buffer credit in bytes, which needs a request of its own once it adds up to `send_at`."""
+        """Allow the Store to send `size` more bytes of messages.
+
+        This flow-control credit is buffered, and triggers a request once it adds up to `send_at` bytes.
+        """
         self._credit_bytes += size
         if self._credit_bytes >= send_at:
             self._on_batch()
 
     def take(self) -> pb.ConsumeRequest | None:
-        """Return a request with everything buffered, or None if there is nothing to send."""
+        """Empty the buffer into a Consume request with its acks, requeues, rejections and flow-control credit.
+
+        Returns None if there is nothing to send.
+        """
         if not (self.buffered or self._credit or self._credit_bytes or self._wants_report or self._wants_stop):
             return None
         request = pb.ConsumeRequest(credit=self._credit, credit_bytes=self._credit_bytes)
@@ -235,24 +270,34 @@ def consecutive_runs(numbers: list[int]) -> Iterator[tuple[int, int]]:
 
 
 class Delivery:
-    """A message received by a `Consumer`. It counts against the prefetch limit until it is settled.
+    """A message received by a `Consumer`.
 
-    Call exactly one of `ack`, `requeue` and `reject`. They return immediately and are sent in batches; `Consumer.flush`
-    waits until they are durable. A message that is never settled, or is settled after its connection was lost, is
-    redelivered. A worker applies such a settlement when the message returns to it.
+    Settle it by calling exactly one of `ack`, `requeue` and `reject`. Until then, it counts against the prefetch limit.
+    These methods return immediately, and their results are sent in batches. `Consumer.flush` waits until they are
+    durable.
+
+    A message is redelivered if it is never settled, or if it is settled after its connection was lost. A `Worker`
+    remembers such a late result, and applies it when the Store gives the message back to that worker.
     """
 
     __slots__ = ("_delivery", "_job", "_replies", "_settlements", "_was_told_lost")
 
     def __init__(self, delivery: pb.Delivery, settlements: Settlements | None) -> None:
-        """`settlements` is the stream's buffer, or None for an auto-acknowledged delivery."""
+        """Wrap a received protobuf delivery.
+
+        `settlements` receives its ack, requeue or rejection, and is None if the Store has acknowledged the message
+        automatically.
+        """
         self._delivery = delivery
         self._settlements = settlements
         self._replies: list[pb.Message] | None = None
-        """What a worker sends once the handler has returned; None outside a worker."""
+        """The replies that the worker sends once the handler has returned, or None outside a worker."""
         self._job: HandlerRun | None = None
         self._was_told_lost = False
-        """The last answer of `lost`."""
+        """The value that the `lost` property had when the handler last read it.
+
+        If it was True, the handler may have stopped work on the message without finishing.
+        """
 
     def __repr__(self) -> str:
         # Bodies and headers may hold secrets, and this ends up in logs.
@@ -318,9 +363,10 @@ class Delivery:
 
     @property
     def mqtt(self) -> pb.MqttOrigin | None:
-        """The MQTT publisher, or None for other protocols.
+        """Information about the MQTT client that published the message, or None for other protocols.
 
-        The store has authenticated its `user` and `device`. If it is `forwarded`, they come from a trusted caller.
+        The Store has authenticated the `user` and `device` in it. If `forwarded` is set, the message was published
+        again, for example by a Shovel, and those names come from that trusted publisher.
         """
         message = self._delivery.message
         return message.mqtt if message.HasField("mqtt") else None
@@ -337,10 +383,11 @@ class Delivery:
 
     @property
     def lost(self) -> bool:
-        """Whether the connection broke while the message was unsettled, so that another consumer may have it now.
+        """Whether another consumer may have this message now, because the connection broke before it was settled.
 
-        In a worker, it stays False while the store reserves the message, and becomes False again if the job returns to
-        that worker. A handler that last saw True, and returns without settling its job, has given up: it is retried.
+        In a `Worker`, this stays False while the Store keeps the message reserved for that worker. It also becomes
+        False again if the worker gets the message back. If a handler last read True here, and returns without calling
+        `ack`, `requeue` or `reject`, the worker assumes that it gave up, and requeues the message.
         """
         self._was_told_lost = self._is_lost()
         return self._was_told_lost
@@ -356,7 +403,11 @@ class Delivery:
 
     @property
     def position(self) -> int:
-        """Position in the queue. Positions increase, with gaps. A restored or recreated queue uses them again."""
+        """The message's position (offset) in its queue.
+
+        Within a priority level, later messages have higher positions, but there can be gaps. A queue that is restored
+        or created again reuses positions.
+        """
         return self._delivery.position
 
     def reply(
@@ -416,12 +467,16 @@ class Delivery:
         self._settled().reject(self._delivery.number)
 
     def _finish(self) -> None:
-        """Tell the worker that the handler has ended."""
+        """Tell the `Worker`, if there is one, that its handler has finished with this delivery."""
         if self._job:
             self._job.finish()
 
     def _complete(self, *, has_failed: bool = False) -> None:
-        """Finish the job, and settle it unless the handler has. One that was told of a loss may have given up."""
+        """Ack or requeue the message after a worker's handler has ended, unless the handler has settled it.
+
+        The message is requeued if the handler failed. It is also requeued if the handler last read the `lost` property
+        as true, because the handler may then have stopped early.
+        """
         if self.settled:
             self._finish()
         elif has_failed or self._was_told_lost:
@@ -447,17 +502,20 @@ class Delivery:
 
 
 class ThreadSafeDelivery(Delivery):
-    """A `Delivery` that any thread may settle."""
+    """A `Delivery` whose `ack`, `requeue` and `reject` methods can be called from any thread."""
 
     __slots__ = ("_inbox", "_original", "_unsettled")
 
     def __init__(self, delivery: Delivery, inbox: Inbox) -> None:
-        """`inbox` belongs to the loop of the consumer that received `delivery`."""
+        """Wrap `delivery` for use in other threads. `inbox` passes their calls to the event loop of its consumer."""
         super().__init__(delivery._delivery, None)
         self._inbox = inbox
         self._original = delivery
         self._unsettled = [delivery]
-        """Holds the delivery until it is settled. `pop` is atomic, so only one thread can settle it."""
+        """A list that contains the delivery until it is acked, requeued or rejected.
+
+        `list.pop` is atomic, so only one thread can remove the delivery and settle it.
+        """
 
     @property
     def settled(self) -> bool:

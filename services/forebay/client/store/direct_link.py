@@ -1,4 +1,7 @@
-"""The client's side of a referral to a Store's primary. `forebay.protocols.referrals` describes the steps."""
+"""A client's direct connection to a Store's primary pod, to which a mirror has referred it.
+
+`forebay.protocols.referrals` describes the steps.
+"""
 
 import asyncio
 from collections.abc import Iterator
@@ -13,25 +16,29 @@ from forebay.runtime.errors import ForebayError
 
 
 class DirectLink:
-    """A connection to the primary, which closes when the mirror that has named it stops following that pod.
+    """A direct connection to a Store's primary pod, whose address a standby pod (mirror) has given to the client.
 
-    A frozen or unreachable primary ends no stream itself, so without the mirror a failover would wait for a keepalive.
+    The connection is closed as soon as that mirror stops replicating from the primary. A frozen or unreachable primary
+    cannot close its streams, so the client would otherwise notice a failover only when a keepalive times out.
     """
 
     def __init__(self, pod: str, mirror: ClientChannel, primary: ClientChannel) -> None:
-        """Take ownership of the channel `primary`, and start to connect."""
+        """Start connecting directly to the Store's primary pod, over the channel `primary`.
+
+        This object becomes responsible for closing that channel.
+        """
         self.pod = pod
         self.channel = primary
         self.streams = 0
-        """Number of streams that use it or wait for it."""
+        """Number of gRPC streams that use this direct connection to the primary pod, or wait for it to open."""
         self.is_open = False
         self.has_ended = False
         self.decided = asyncio.Event()
-        """Set once it is open, or has failed."""
+        """An event that is set once the connection to the primary pod has either opened or failed."""
         self.running = asyncio.ensure_future(self._run(mirror))
 
     def end(self) -> None:
-        """Begin to close it. `running` finishes after that."""
+        """Start closing the direct connection to the primary. The task `running` finishes once it is closed."""
         if not self.has_ended:
             self._note_end()
             self.running.cancel()
@@ -64,5 +71,8 @@ class DirectLink:
 
 
 async def _role(call: Any) -> object:
-    """Return how a pod relates to the one that a watch asks about; None if the call has failed."""
+    """Return the response header in which a pod says whether it is the primary asked about, or its mirror.
+
+    Returns None if the call failed.
+    """
     return (await call.initial_metadata()).get(ABOUT_POD)

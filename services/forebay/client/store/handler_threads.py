@@ -1,4 +1,4 @@
-"""The threads in which a worker runs a plain handler."""
+"""The thread pool in which a worker runs a message handler that is not async."""
 
 import asyncio
 import threading
@@ -14,7 +14,10 @@ Outcome = tuple[object, BaseException | None]
 
 
 class HandlerThreads:
-    """A pool that grows on demand. Unlike `ThreadPoolExecutor`, it lets the program exit while a call is stuck."""
+    """A thread pool for non-async message handlers, which grows on demand.
+
+    Unlike `ThreadPoolExecutor`, it lets the program exit while a call is stuck.
+    """
 
     def __init__(self) -> None:
         self._calls: SimpleQueue[tuple[Callable[[], object], asyncio.Future[Outcome]] | None] = SimpleQueue()

@@ -1,4 +1,4 @@
-"""Lets a handler's thread take further jobs that are waiting, without a return to the event loop for each."""
+"""Lets a worker's thread handle several waiting messages in a row, without returning to the event loop."""
 
 import asyncio
 import inspect
@@ -10,37 +10,59 @@ from forebay.client.store.delivery import Delivery
 from forebay.util.callbacks import is_generator_call
 
 SERIES_SECONDS = 0.005
-"""Time after which a thread takes no further job, and those that it has finished are acknowledged."""
+"""Seconds for which a worker's handler thread may process one message after another on its own.
+
+The thread then returns control to the event loop, which acknowledges the finished messages.
+"""
 
 
 class JobSeries:
-    """Jobs that one thread handles in a row. The worker settles the last, and this class the others."""
+    """Runs a worker's handler on several messages in a row, in one thread.
+
+    This class acknowledges every message except the last. The worker settles the last one according to the handler's
+    result.
+    """
 
     def __init__(
         self, job: Delivery, handler: Callable[[Delivery], object], take: Callable[[], Delivery | None]
     ) -> None:
-        """`take` returns a further job, if one is waiting. It is called in the thread."""
+        """Prepare to run `handler` on the delivery `job`.
+
+        `take` is called in the handler's thread, and returns the next waiting delivery or None.
+        """
         self.job = job
-        """The job in hand."""
+        """The delivery that the handler is currently processing."""
         self._handler = handler
         self._take = take
         self._finished: deque[Delivery] = deque()
         self._timer: asyncio.TimerHandle | None = None
-        """Present while the series is open."""
+        """The timer that stops the handler thread from taking further messages.
+
+        It is None while the thread is not allowed to take any.
+        """
 
     def open(self) -> None:
-        """Allow further jobs. Call it on the loop."""
+        """Let the handler thread go on to the next waiting messages by itself, for up to `SERIES_SECONDS`.
+
+        Call this on the event loop.
+        """
         self._timer = asyncio.get_running_loop().call_later(SERIES_SECONDS, self.close)
 
     def close(self) -> None:
-        """Allow no further job, and acknowledge the finished ones. Call it on the loop."""
+        """Stop the handler thread from taking further jobs, and acknowledge the finished ones.
+
+        Call this on the event loop.
+        """
         timer, self._timer = self._timer, None
         if timer:
             timer.cancel()
         self._acknowledge()
 
     def run(self) -> object:
-        """Handle jobs, and return the handler's last result, or raise its exception. Call it in the thread."""
+        """Call the handler on one waiting message after another, and return the result of the last call.
+
+        An exception from the handler is passed on. Call this in the handler's thread.
+        """
         context = copy_context()
         while True:
             result = context.copy().run(self._handler, self.job)

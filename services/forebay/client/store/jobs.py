@@ -1,15 +1,18 @@
-"""Keeps a worker's jobs across the ends of its streams, so that a broken stream repeats no work. No I/O.
+"""Tracks a worker's jobs across reconnects, so that a broken stream does not make it repeat work.
 
-A job is the run of a handler for one message. If its stream ends before the Store has confirmed its settlement, the
-worker names it on the next stream. The Store then returns the job, which is settled as usual, or reports it as lost.
-Either way the worker's record ends there, so it can never settle a later delivery of the message.
+A job is one run of the handler on one message. A stream may break before the Store has confirmed a job's ack, requeue
+or rejection. The worker then lists that job when it opens the next stream. The Store either gives the message back, so
+that it can be settled as usual, or reports that the worker has lost it. In both cases the worker stops treating the job
+as interrupted, so an old result is never applied to a later delivery of the message.
 
-A Store of 0.7.0 reserves nothing, and delivers the message again. If that delivery reaches the same worker, the job
-takes it over, unless it may be the retry of a requeue. Such a Store may count the broken stream as an attempt, and
-restarts the `ackTimeout`, so the worker corrects both.
+A Store of release 0.7.0 does not reserve messages for a disconnected worker, and simply redelivers them. If the
+redelivery reaches the same worker, the existing job continues with it, unless it may be the retry of a requeued
+message. Such a Store may count the broken stream as a delivery attempt, and restarts the `ackTimeout`. The worker
+compensates for both.
 
-The Store gives out one message of an ordering key at a time, but the next one can arrive while a handler still runs:
-after an early acknowledgement, or after its job was lost. It then waits here, unless `ack_frees_key` applies.
+The Store delivers one message per ordering key at a time. The next message can still arrive while the previous handler
+is running, if that handler has acknowledged early or has lost its message. The new message then waits here for the
+handler to end. With `ack_frees_key`, an acknowledgement ends that wait. This module does no I/O.
 """
 
 from collections import deque
@@ -27,14 +30,27 @@ from forebay.protocols.jobs import MAX_NAMED_JOBS, MIN_RESERVATION_SECONDS, WORK
 from forebay.util.library_log import LibraryLogger
 
 LOST_MARGIN_SECONDS = 1.0
-"""A job counts as lost this long before its reservation ends, because the Store may have noticed the break first."""
+"""Safety margin in seconds: a job counts as lost this long before the Store stops reserving its message.
+
+The margin is needed because the Store may have noticed the broken stream first.
+"""
 RETURN_SECONDS = 5.0
-"""With a Store of 0.7.0: a result is forgotten after a stream of this length on which its message did not return."""
+"""Seconds that a reconnected worker waits for the redelivery of a message whose handler has already finished.
+
+After that, it may forget the handler's result. This applies only to a Store of release 0.7.0.
+"""
 
 _NAME = Struct("QQII")
-"""A message's position, time and checksum, and its earlier deliveries."""
+"""Binary layout of the ID of a job, which is one run of a worker's handler for a message.
+
+The worker sends this ID after a reconnect to resume the job. Its fields are the message's queue position, timestamp,
+body checksum and number of earlier deliveries.
+"""
 _IDENTITY = slice(-4)
-"""The part of a name that is the same for all deliveries of a message."""
+"""The slice of a job's binary ID that identifies its message.
+
+It leaves out the delivery count, which can change when the message is redelivered.
+"""
 _ACK = pb.DISPOSITION_ACK
 _REQUEUE = pb.DISPOSITION_REQUEUE
 _RELEASE = pb.DISPOSITION_RELEASE
@@ -44,7 +60,10 @@ log = LibraryLogger(__name__)
 
 
 class Job:
-    """Records how a handler has settled its message, and passes that to the message's latest delivery."""
+    """One run of a worker's handler for a message.
+
+    It remembers whether the handler acknowledged, requeued or rejected the message, and repeats that after a reconnect.
+    """
 
     __slots__ = (
         "_is_counted",
@@ -64,29 +83,38 @@ class Job:
     def __init__(self, tracker: "JobTracker", delivery: pb.Delivery, buffer: SettlementBuffer) -> None:
         self._tracker = tracker
         self._is_counted = False
-        """Whether the Store has counted a delivery since the job began."""
+        """Whether the Store has incremented the message's delivery count since the handler got the message.
+
+        If so, a requeue tells the Store not to count this attempt again.
+        """
         self.buffer = buffer
         self.number = delivery.number
         message = delivery.message
         self.name = _NAME.pack(delivery.position, message.taken_ms, checksum(message.body), delivery.deliveries)
         self.message: pb.Message | None = message
-        """None once the handler has ended."""
+        """The job's message, or None once the handler has ended."""
         self.key = ""
         self.outcome = pb.DISPOSITION_UNSPECIFIED
         self.retry_at: float | None = None
-        """The end of a requeue's delay."""
+        """The time at which the message is due again, if the handler requeued it with a delay. Otherwise None."""
         self.expires_at = tracker.now() + delivery.expires_in_ms / 1000 if delivery.expires_in_ms else inf
         self.started_at = inf
         self.lost_at = inf
 
     @property
     def lost(self) -> bool:
-        """Whether another consumer may get the message."""
+        """Whether the Store may have given this job's message to another consumer.
+
+        That can happen after the worker's Consume stream has ended.
+        """
         return self._tracker.has_ended or self._tracker.now() >= self.lost_at
 
     @property
     def running_ms(self) -> int:
-        """The time since the handler started; 0 only before that, and once the job is settled."""
+        """Milliseconds since the handler started.
+
+        It is 0 only before the start, and once the message has been acked, requeued or rejected.
+        """
         if self.outcome or self.started_at == inf:
             return 0
         return max(1, int((self._tracker.now() - self.started_at) * 1000))
@@ -96,7 +124,7 @@ class Job:
         self.started_at = self._tracker.now()
 
     def ack(self, _number: int) -> None:
-        """See `SettlementBuffer`."""
+        """Record that the handler has acknowledged this job's message, and buffer the ack for the Store."""
         self.outcome = _ACK
         self.buffer.ack(self.number)
         if self.message is None:
@@ -105,14 +133,14 @@ class Job:
             self._tracker.release_key(self)
 
     def reject(self, _number: int) -> None:
-        """See `SettlementBuffer`."""
+        """Record that the handler has rejected this job's message, and buffer the rejection for the Store."""
         self.outcome = pb.DISPOSITION_REJECT
         self.buffer.reject(self.number)
         if self._tracker.ack_frees_key:
             self._tracker.release_key(self)
 
     def requeue(self, _number: int, delay_ms: int = 0) -> None:
-        """See `SettlementBuffer`."""
+        """Record that the handler has requeued this job's message, and buffer the requeue for the Store."""
         self.outcome = _REQUEUE
         self.retry_at = self._tracker.now() + delay_ms / 1000 if delay_ms else None
         self.buffer.requeue(self.number, delay_ms, already_counted=self._is_counted)
@@ -127,7 +155,10 @@ class Job:
             self._tracker.shrink(self)
 
     def resume(self, number: int, buffer: SettlementBuffer) -> None:
-        """Continue as a delivery of a new stream, and repeat the settlement there."""
+        """Continue this job after a reconnect, under its delivery number on the new Consume stream.
+
+        If the handler has already acked, requeued or rejected the message, that result is sent again.
+        """
         self.buffer = buffer
         self.number = number
         self.lost_at = inf
@@ -142,7 +173,10 @@ class Job:
             buffer.requeue(number, delay_ms, already_counted=self._is_counted)
 
     def take_over(self, later: "Job") -> bool:
-        """Resume with a new delivery from a Store of 0.7.0. Return False if that has to run as a job of its own."""
+        """Let this running or finished job use `later`, a redelivery of its message, instead of starting anew.
+
+        This is needed for a Store of release 0.7.0. Returns False if the handler has to run again for the redelivery.
+        """
         if self.outcome == _RELEASE or (self.retry_at is not None and self.retry_at <= self._tracker.now()):
             return False
         self._is_counted |= later.name != self.name
@@ -152,59 +186,102 @@ class Job:
 
 
 class JobTracker:
-    """The jobs of one worker. Use it on the consumer's event loop."""
+    """Tracks the jobs of one worker.
+
+    A job is one run of the worker's handler for a message. Use this object only on the consumer's event loop.
+    """
 
     def __init__(
         self, now: Callable[[], float], on_ready: Callable[[Delivery], None], *, ack_frees_key: bool = False
     ) -> None:
-        """`on_ready` gets a delivery that has waited for its ordering key."""
+        """Create a tracker that reads the time from `now`.
+
+        A delivery may have to wait for the handler of an earlier message with the same ordering key. `on_ready` is
+        called with that delivery when its wait is over.
+        """
         self.now = now
         self.ack_frees_key = ack_frees_key
         self._has_named_option = False
         self.rules: pb.JobRules | None = None
-        """None unless the Store promises that messages can be recognized. Without that, no job is resumed."""
+        """The queue's settings for workers, such as its ordering key, as the Store has reported them.
+
+        It is None unless the Store guarantees that the worker can recognize a redelivered message. While it is None, a
+        handler's result cannot be carried over to a new stream.
+        """
         self.unfinished = 0
-        """Number of jobs whose handlers are running, or have yet to start."""
+        """Number of received messages whose handlers are still running or have not started yet."""
         self.reservation_seconds = 0.0
-        """How long the Store reserves the jobs of the current stream; 0 unless it has said so on that stream."""
+        """Seconds for which the Store keeps this worker's messages reserved if the stream breaks.
+
+        It is 0 until the Store reports it on the current stream.
+        """
         self.has_ended = False
-        """Whether no stream follows."""
+        """Whether the consumer has ended, so that no further stream will be opened."""
         self._on_ready = on_ready
         self._id = token_bytes(WORKER_ID_BYTES)
         self._streams = 0
         self._incarnation = ""
-        """Empty unless the Store that answered last has reservations."""
+        """An ID that identifies the incarnation of the Store, from its latest report on this worker's jobs.
+
+        The worker sends it back when it reconnects. It is empty if the Store does not reserve messages for a
+        disconnected worker.
+        """
         self._answered_at = inf
-        """When the current stream got its rules."""
+        """The time at which the Store first sent the queue's settings for workers on the current Consume stream."""
         self._unconfirmed: dict[int, Job | bytes] = {}
-        """The jobs of the current stream, by delivery number. See `shrink`."""
+        """The jobs of the current stream whose ack, requeue or rejection the Store has not confirmed.
+
+        The key is the delivery number. To save memory, `shrink` replaces a finished `Job` object with the bytes of its
+        ID.
+        """
         self._interrupted: dict[bytes, Job] = {}
-        """Those of earlier streams whose messages have not returned, by identity, oldest first."""
+        """The jobs (handler runs) that a broken Consume stream has interrupted, oldest first.
+
+        A job is removed when the Store gives its message back to this worker, or when the job counts as lost. Each key
+        is a binary ID of the message.
+        """
         self._named: dict[int, Job] = {}
-        """The same, by the delivery numbers that they have on the current stream."""
+        """The interrupted jobs (handler runs) that the worker has asked the Store to resume after a reconnect.
+
+        Each key is the job's delivery number on the new Consume stream.
+        """
         self._holders: dict[str, Job] = {}
         self._waiting: dict[str, deque[Delivery]] = {}
-        """By ordering key."""
+        """Deliveries that wait for an earlier handler of their ordering key to end, by that key."""
 
     @property
     def expects_jobs(self) -> bool:
-        """Whether a Store with reservations has yet to return jobs of an earlier stream."""
+        """Whether the worker is waiting to get back messages that it was handling when a stream broke.
+
+        The Store keeps those messages reserved for it.
+        """
         return bool(self._incarnation and self._interrupted)
 
     @property
     def unreported_results(self) -> int:
-        """The number of those jobs that are settled. A result cannot be sent until the Store has returned its job."""
+        """Number of acks, requeues and rejections that the worker cannot send yet, because its stream broke.
+
+        They can be sent once the Store has given their messages back to the worker on a new stream.
+        """
         if not self.expects_jobs:
             return 0
         return sum(job.outcome in (*_REMOVING, _REQUEUE) for job in self._interrupted.values())
 
     @property
     def is_resuming(self) -> bool:
-        """Between streams: whether a handler is still running. Even if its job is settled, others may wait for it."""
+        """Whether a new stream must tell the Store that the worker is still handling messages from an earlier stream.
+
+        Read it only between streams. A running handler counts even if it has already settled its message, because other
+        messages may be waiting for that handler to end.
+        """
         return self.rules is not None and self.unfinished > 0
 
     def name_jobs(self) -> pb.WorkerStart:
-        """Return what the worker says at the start of a new stream."""
+        """Build the `WorkerStart` message for a new Consume stream.
+
+        It identifies the worker, and lists the messages that were being handled when the previous stream broke. The
+        Store can then give those messages back to the same worker.
+        """
         self._streams += 1
         self._named = dict(enumerate(self._interrupted.values(), 1))
         start = pb.WorkerStart(id=self._id, stream=self._streams, incarnation=self._incarnation, yields_expiring=True)
@@ -214,7 +291,12 @@ class JobTracker:
         return start
 
     def apply(self, report: pb.JobReport, buffer: SettlementBuffer) -> int:
-        """Resume or forget the named jobs. Return how many delivery numbers they take, if this is the first report."""
+        """Apply the Store's report on which interrupted jobs (handler runs) the worker may resume after a reconnect.
+
+        Jobs that the report lists as lost are forgotten. The interrupted jobs take up the first delivery numbers of the
+        new stream. For the stream's first report, this method returns how many numbers they take. For later reports, it
+        returns 0.
+        """
         taken = 0
         if report.reservation_ms:
             self.reservation_seconds = report.reservation_ms / 1000
@@ -236,7 +318,10 @@ class JobTracker:
         return self._interrupted.pop(self._named.pop(number).name[_IDENTITY])
 
     def follow(self, rules: pb.JobRules) -> None:
-        """Apply the queue's settings, which can follow the first deliveries."""
+        """Apply the queue's settings for workers, such as its ordering key, as the Store has reported them.
+
+        They may arrive after the first deliveries.
+        """
         self.rules = copy(rules)  # A part of a response would keep all of its messages in memory.
         self._answered_at = min(self._answered_at, self.now())
         if not self.reservation_seconds:
@@ -250,21 +335,25 @@ class JobTracker:
                     self._holders.setdefault(key, job)
 
     def arrive(self, deliveries: Iterable[pb.Delivery], buffer: SettlementBuffer) -> list[Delivery]:
-        """Return the deliveries for which a handler can start now."""
+        """Create a job for each new delivery, and return the deliveries whose handlers can start now.
+
+        A delivery is omitted if it continues an interrupted job, or must wait for an earlier message with its ordering
+        key.
+        """
         ready = []
         is_ordered = self.rules is not None and (self.rules.ordered_by_address or self.rules.ordering_header)
         may_take_over = self._interrupted and not self.reservation_seconds
-        for each in deliveries:
-            job = Job(self, each, buffer)
+        for raw in deliveries:
+            job = Job(self, raw, buffer)
             earlier = self._interrupted.pop(job.name[_IDENTITY], None) if may_take_over else None
             if earlier and earlier.take_over(job):
                 self._unconfirmed[job.number] = earlier
                 continue
             self._unconfirmed[job.number] = job
             self.unfinished += 1
-            delivery = Delivery(each, job)
+            delivery = Delivery(raw, job)
             delivery._job = job
-            if is_ordered and not self._take_key(job, self._key_of(each.message)):
+            if is_ordered and not self._take_key(job, self._key_of(raw.message)):
                 self._waiting.setdefault(job.key, deque()).append(delivery)
                 self._explain_wait(self._holders[job.key])
             else:
@@ -280,27 +369,32 @@ class JobTracker:
             )
 
     def shrink(self, job: Job) -> None:
-        """Keep only the name of a job that has ended and is acknowledged.
+        """Replace a finished, acknowledged `Job` object with the bytes of its ID, to save memory.
 
-        Thousands wait for the Store's next report, and as objects they would keep the garbage collector busy.
+        The job must be remembered until the Store confirms the acknowledgement. Thousands of jobs can be waiting for
+        that, and as objects they would keep the garbage collector busy.
         """
         if self._unconfirmed.get(job.number) is job:
             self._unconfirmed[job.number] = job.name
 
     def confirm(self, settled: Iterable[pb.Settled]) -> None:
-        """Forget the jobs whose settlements are durable."""
+        """Stop tracking the jobs whose ack, requeue or rejection the Store has reported as durable."""
         forget = self._unconfirmed.pop
         for run in settled:
             for number in range(run.first, run.first + run.count):
                 forget(number, None)
 
     def take_waiting(self) -> list[Delivery]:
-        """Remove and return the deliveries that wait for their ordering keys."""
+        """Remove and return the deliveries that are waiting for an earlier message with the same ordering key."""
         waiting, self._waiting = self._waiting, {}
         return [delivery for line in waiting.values() for delivery in line]
 
     def release(self, unstarted: Iterable[Delivery]) -> None:
-        """Give up these deliveries, and those that wait for their keys. With reservations, they return uncounted."""
+        """Give back to the Store the messages that the worker has not started to handle.
+
+        These are the deliveries in `unstarted`, plus those that wait for an earlier message with the same ordering key.
+        If the Store supports reserving messages for reconnecting workers, this does not count as a delivery attempt.
+        """
         for delivery in (*self.take_waiting(), *unstarted):
             job = _job_of(delivery)
             job.finish()
@@ -311,7 +405,10 @@ class JobTracker:
                 del self._unconfirmed[job.number]
 
     def interrupt(self, unstarted: Iterable[Delivery], buffer: SettlementBuffer, *, timed_out: bool) -> None:
-        """Note that the stream has ended; with `timed_out`, because of the queue's `ackTimeout`."""
+        """Record that the Consume stream has ended, and remember the unconfirmed jobs so that they can be resumed.
+
+        `timed_out` means that the Store ended the stream because of the queue's `ackTimeout`.
+        """
         self.release(unstarted)
         now = self.now()
         if not self.reservation_seconds and now - self._answered_at >= RETURN_SECONDS:
@@ -338,7 +435,7 @@ class JobTracker:
         for number in sorted(jobs):
             entry = jobs[number]
             job = entry if isinstance(entry, Job) else self._acknowledged_job(entry, buffer)
-            # If one of these has arrived, the message's next delivery cannot be told from the job's.
+            # Once the Store has such a requeue, the message's next delivery looks the same as the job's own.
             is_plain_retry = job.outcome == _REQUEUE and job.retry_at is None and not self.reservation_seconds
             if number in unsent or not (is_plain_retry or job.outcome == _RELEASE):
                 self._interrupted[job.name[_IDENTITY]] = job
@@ -349,7 +446,7 @@ class JobTracker:
             del self._interrupted[job.name[_IDENTITY]]
 
     def release_key(self, job: Job) -> None:
-        """Let the next message of a job's ordering key run."""
+        """If `job` is blocking its ordering key, unblock the key and pass on the next waiting message that has it."""
         if self._holders.get(job.key) is not job:
             return
         del self._holders[job.key]
@@ -361,7 +458,10 @@ class JobTracker:
             self._on_ready(following)
 
     def _acknowledged_job(self, name: bytes, buffer: SettlementBuffer) -> Job:
-        """Undo `shrink`."""
+        """Recreate the `Job` object of a message that is already handled and acknowledged.
+
+        To save memory, the method `shrink` keeps only the binary ID (`name`) of such a job.
+        """
         job = Job(self, pb.Delivery(), buffer)
         job.name = name
         job.message = None
@@ -392,7 +492,11 @@ class JobTracker:
 
 
 def _earliest_loss(broken_at: float, reservation: float, expires_at: float) -> float:
-    """Return when another consumer can first get a message, if the Store notices the break at `broken_at` or later."""
+    """Return the earliest time at which a disconnected worker's message could go to another consumer.
+
+    The Store reserves the message for `reservation` seconds after it notices the disconnect, which happens at
+    `broken_at` or later. It gives the message away sooner if the message is about to expire, at `expires_at`.
+    """
     end = broken_at + reservation
     if not broken_at + MIN_RESERVATION_SECONDS < expires_at < inf:
         return end
@@ -401,5 +505,5 @@ def _earliest_loss(broken_at: float, reservation: float, expires_at: float) -> f
 
 
 def _job_of(delivery: Delivery) -> Job:
-    """Return the job that a `JobTracker` has given to a delivery."""
+    """Return the `Job` object that tracks the handling of a worker's delivery."""
     return cast("Job", delivery._job)

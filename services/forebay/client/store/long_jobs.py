@@ -1,4 +1,7 @@
-"""Lets a long job finish behind a proxy that limits the sum of a stream's requests, as nginx does. No I/O."""
+"""Lets a slow message handler finish although a proxy keeps closing the consumer's stream.
+
+That happens with proxies such as nginx, which limit the total size of a stream's requests. This module does no I/O.
+"""
 
 from math import isclose
 
@@ -8,34 +11,49 @@ from forebay.util.library_log import LibraryLogger
 from forebay.util.sizes import KIBIBYTE
 
 FRAME_BYTES = 5
-"""What gRPC adds to each request."""
+"""Bytes of framing that gRPC adds to each request."""
 MIN_LIMIT_BYTES = 256 * KIBIBYTE
-"""A stream that is cut earlier has not met a size limit."""
+"""Smallest size limit in bytes that a proxy is assumed to have.
+
+If a stream breaks after sending fewer bytes, a size limit is not considered the cause.
+"""
 
 log = LibraryLogger(__name__)
 
 
 class LongJobGuard:
-    """The credit of a consumer whose streams are always cut at the same size.
+    """Lets slow message handlers finish behind a proxy that closes each stream after a fixed number of bytes.
 
-    The settlements of short jobs would use up each stream before a long one ends, which would then repeat forever. So
-    the second half of a stream gets no credit while a message that was redelivered in its first half is unsettled.
+    The acknowledgements of fast handlers can use up that size limit before a slow handler ends. The slow handler's
+    message is then redelivered on the next stream, again and again.
 
-    A worker needs this only with a Store before 0.7.0, since its jobs otherwise outlast their streams.
+    To prevent that, this guard remembers the redelivered messages until the stream has used half of its bytes. After
+    that, it stops asking the Store for more messages until the remembered ones are handled.
+
+    A worker needs this only with a Store before 0.7.0. Newer Stores let its handlers continue across streams.
     """
 
     def __init__(self) -> None:
         self._sent_bytes = 0
         self._cut_at = 0
-        """The size at which the previous stream was cut."""
+        """Bytes that the client had sent on the previous Consume stream, if a proxy may have closed it. Otherwise 0."""
         self._limit = 0
-        """The proxy's limit, once two consecutive streams have met it."""
+        """The proxy's size limit for a stream, in bytes, or 0 if none is known.
+
+        It is set when two consecutive streams were closed at about the same size.
+        """
         self._repeated: set[int] = set()
-        """The numbers of those unsettled deliveries."""
+        """Delivery numbers of the redelivered messages that the application is still handling.
+
+        It includes only those that arrived before the stream had sent half of the proxy's size limit.
+        """
         self._held_credit = 0
 
     def note_failure(self, *, may_be_cut: bool) -> None:
-        """Prepare for the next stream."""
+        """Record how many bytes a failed stream had sent, to detect a proxy's size limit, and reset the counters.
+
+        `may_be_cut` says whether a proxy may have caused the failure.
+        """
         size = self._sent_bytes if may_be_cut and self._sent_bytes >= MIN_LIMIT_BYTES else 0
         self._limit = size if isclose(size, self._cut_at, rel_tol=0.1) else 0
         self._cut_at = size
@@ -49,12 +67,20 @@ class LongJobGuard:
             )
 
     def note_response(self, response: pb.ConsumeResponse) -> None:
-        """Note deliveries that have to be settled."""
+        """Remember which messages in a Consume response are redeliveries, because their handlers may be slow.
+
+        This is done only while the stream has used less than half of the proxy's size limit.
+        """
         if 2 * self._sent_bytes < self._limit:
-            self._repeated.update(each.number for each in response.deliveries if each.deliveries)
+            self._repeated.update(raw.number for raw in response.deliveries if raw.deliveries)
 
     def adjust(self, request: pb.ConsumeRequest) -> None:
-        """Count a request that is about to be sent, and withhold or restore credit in it."""
+        """Count the size of an outgoing Consume request, and remove its flow-control credit if necessary.
+
+        Credit is withheld once the stream has sent half of the proxy's size limit, as long as a redelivered message is
+        still being handled. No new messages arrive then, so their acknowledgements cannot use up the limit before that
+        handler ends.
+        """
         self._sent_bytes += request.ByteSize() + FRAME_BYTES
         if not self._repeated:
             return

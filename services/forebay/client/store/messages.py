@@ -1,4 +1,4 @@
-"""Builds messages, and converts the fields that publishers, consumers and replays share."""
+"""Builds and serializes Store messages, and converts message fields such as delays and MQTT properties."""
 
 import math
 from collections.abc import Iterable, Iterator, Mapping
@@ -114,7 +114,10 @@ def serialize(message: pb.Message) -> bytes:
 
 
 def check_messages(messages: T) -> T:
-    """Return `messages`. Raises `TypeError` for a single message or body."""
+    """Return `messages` unchanged, after checking that the caller has not passed a single message or body.
+
+    Raises `TypeError` in that case.
+    """
     if isinstance(messages, pb.Message):
         raise TypeError("messages is a single message: put it into a list, or call `publish`")
     if isinstance(messages, str | bytes) and messages:
@@ -123,7 +126,10 @@ def check_messages(messages: T) -> T:
 
 
 def serialized_chunks(messages: Iterable[pb.Message]) -> Iterator[list[bytes]]:
-    """Group messages, and serialize each as it is produced, because a generator may reuse one message object."""
+    """Serialize messages, and yield them in lists that are small enough for one call each.
+
+    Each message is serialized as soon as it is read, because a generator may reuse one message object.
+    """
     rest = iter(check_messages(messages))
     first = map(serialize, islice(rest, 1))  # It shows a wrong type. The others take the faster way.
     return chunks(chain(first, map(pb.Message.SerializeToString, rest)), len)
@@ -148,12 +154,12 @@ def make_reply(
 
 
 class MqttProperties(NamedTuple):
-    """The MQTT 5 properties that no other field of a message holds completely."""
+    """The MQTT 5 properties of a message that its ordinary fields, such as the headers, cannot fully represent."""
 
     payload_is_text: bool
-    """The Payload Format Indicator."""
+    """Whether the payload is marked as UTF-8 text by the MQTT 5 Payload Format Indicator."""
     user_properties: list[tuple[str, str]]
-    """In order, and with repeated names."""
+    """The User Properties as pairs of name and value, in order. A name can repeat."""
 
 
 def read_mqtt_properties(encoded: bytes) -> MqttProperties:
@@ -176,7 +182,11 @@ def read_mqtt_properties(encoded: bytes) -> MqttProperties:
 
 
 def mark_forwarded(message: pb.Message) -> None:
-    """Prepare a delivered message to be published again: it keeps its MQTT sender, and replaces no retained message."""
+    """Modify a received message so that it can be published again.
+
+    The MQTT `retain` flag is cleared. If an MQTT client sent the message, the details of that client are kept, and are
+    marked as forwarded.
+    """
     message.retain = False
     if message.HasField("mqtt"):
         message.mqtt.forwarded = True
@@ -194,7 +204,10 @@ def exchange_of(message: pb.Message | pb.Death) -> str:
 
 
 def original_message(letter: pb.Message, to: str) -> pb.Message:
-    """Return a dead letter as it was before its last death, or with the key `to` on `amq.topic` if that is given."""
+    """Return a copy of a dead letter as it was before it was last dead-lettered.
+
+    If `to` is given, the copy has that routing key on `amq.topic` instead.
+    """
     message = pb.Message()
     message.CopyFrom(letter)
     for name in ("exchange", "delay_ms", "ttl_ms", "deaths", "taken_ms", "publisher", "number"):

@@ -24,32 +24,37 @@ from forebay.runtime.grpc import cancellation
 SERVICE = pb.DESCRIPTOR.services_by_name["StoreService"].full_name
 PUBLISH, READ_RANGE = f"/{SERVICE}/Publish", f"/{SERVICE}/ReadRange"
 CONNECT_SECONDS = 0.25
-"""Time for which a stream waits for a connection to the primary, before it lets a mirror forward it."""
+"""Seconds that a stream waits for a direct connection to the primary pod, before it goes through a mirror."""
 
 
 class Endpoint(NamedTuple):
-    """The pod to use for one call or stream."""
+    """The gRPC stub and address through which one call or stream reaches a pod of the Store."""
 
     stub: StoreServiceStub
     address: str
-    """The address from a redirect; empty for the bootstrap address."""
+    """The pod's address, as a redirect named it. Empty for the address that the client was created with."""
     channel: ClientChannel | None = None
 
 
 class Redirect(IntEnum):
-    """The target at which a failed call can be retried immediately."""
+    """Says where a failed call can be retried at once: nowhere, at the client's original address or at the primary."""
 
     NONE = 0
     BOOTSTRAP = 1
-    """The address that the client was created with. Any pod there knows the primary, or soon will."""
+    """Retry at the address that the client was created with.
+
+    Any pod behind that address knows which pod is the primary, or will know soon.
+    """
     PRIMARY = 2
-    """The pod that a redirect named."""
+    """Retry at the primary pod, whose address came in a redirect from the Store."""
 
 
 class PrimaryRoute:
-    """Sends calls to the bootstrap address, or to the primary once a redirect has named it.
+    """Chooses the Store pod to which each of a client's calls is sent.
 
-    Streams also accept a mirror's referral. Other calls are left to the mirror, which lets them finish in a failover.
+    Calls go to the client's original (bootstrap) address until a redirect names the primary pod. A standby pod (mirror)
+    can also suggest a direct connection to the primary. Only streams follow that suggestion. Other calls keep going
+    through the mirror, which lets them finish during a failover.
     """
 
     def __init__(self, channel: ClientChannel, connect: Callable[[str], ClientChannel]) -> None:
@@ -63,12 +68,19 @@ class PrimaryRoute:
         self._accepts_referrals = True
         self._has_been_direct = False
         self._unreachable: set[str] = set()
-        """The pods to which a link has failed since the last that worked."""
+        """Names of the pods that the client failed to connect to directly.
+
+        It is cleared when a direct connection works.
+        """
         self._links: set[DirectLink] = set()
         self._guard = CallGuard(channel, None if self._server_name() is None else self._connect_to_pod)
 
     def endpoint(self) -> Endpoint:
-        """Return the endpoint for the next call. Make it inside `cut_off`: another failure may close the channel."""
+        """Return the gRPC stub and address of the Store pod to use for the next call.
+
+        Make that call inside the context `cut_off()`. The failure of another call may close the channel, and `cut_off`
+        turns that into an ordinary gRPC error.
+        """
         channel = self.channel
         return Endpoint(self._stub(channel.get()), self._address, channel)
 
@@ -83,9 +95,10 @@ class PrimaryRoute:
         return self._primary or self._bootstrap
 
     async def run_stream(self, stream: Stream, endpoint: Endpoint) -> None:
-        """Run a Publish or Consume stream at an endpoint, or at the primary to which that refers it.
+        """Run a Publish or Consume stream at `endpoint`, and follow a redirect to the Store's primary pod.
 
-        `stream` may be called again, but only if its call has had no response.
+        The function `stream` may therefore be called more than once. It is called again only if its previous gRPC call
+        has had no response.
         """
         while not endpoint.address and self._may_accept_referral():
             accepts = ((ACCEPTS, " ".join(["except", *self._unreachable])),)
@@ -103,14 +116,20 @@ class PrimaryRoute:
     def run_call(
         self, call: Callable[[StoreServiceStub], Awaitable[R]], endpoint: Endpoint, *, is_repeatable: bool
     ) -> Awaitable[R]:
-        """Make a call with one request at an endpoint; see `CallGuard.run_call`."""
+        """Make a unary gRPC call to the Store pod at `endpoint`.
+
+        If `is_repeatable` is set, a failover can interrupt the call with `PrimaryReplacedError`.
+        """
         return self._guard.run_call(call, endpoint.stub, is_repeatable=is_repeatable)
 
     def _may_accept_referral(self) -> bool:
         return self._accepts_referrals and self._server_name() is not None
 
     async def _run_at_primary(self, stream: Stream, pod: str, address: str) -> bool:
-        """Run a stream at the pod of a referral. Returns False if that cannot be reached soon."""
+        """Run a stream directly at the primary pod that a mirror has named.
+
+        Returns False if that pod cannot be reached soon.
+        """
         await self._close_earlier_links()
         try:
             link = self._link_to(pod, address)
@@ -146,7 +165,10 @@ class PrimaryRoute:
         return link
 
     async def _close_earlier_links(self) -> None:
-        """Close the links of an earlier event loop, where nothing watches their mirrors any more."""
+        """Close the direct connections to the primary that were opened on a previous event loop.
+
+        Nothing monitors them for a failover any more.
+        """
         earlier = {link for link in self._links if not is_on_running_loop(link.running)}
         self._links -= earlier
         for link in earlier:
@@ -155,9 +177,11 @@ class PrimaryRoute:
             await link.channel.close()
 
     def _server_name(self) -> str | None:
-        """Return the name that another pod has to prove: empty without TLS, and None if none may be used.
+        """Return the TLS name that a pod's certificate must have before the client connects to it directly.
 
-        The user has trusted one address. Only a certificate for the same name lets another one receive the login.
+        The user has trusted only the client's original address. Another address may therefore receive the login only if
+        it has a certificate for the same name. The result is empty if there is neither TLS nor a login. It is None if
+        the client must not connect to other pods, as with a login without TLS.
         """
         channel = self._bootstrap
         if not channel.secure:
@@ -170,7 +194,11 @@ class PrimaryRoute:
         return self._connect(f"{name}@{location}" if name else location)
 
     async def failed(self, error: AioRpcError, endpoint: Endpoint) -> Redirect:
-        """Update the route after a failed call, and return where to retry. Raises `ClosedError` after `close`."""
+        """Handle a failed call by choosing which Store pod later calls should use.
+
+        The returned `Redirect` says whether the call can be retried at once, and where. Raises `ClosedError` if the
+        client has been closed.
+        """
         if self._closed:
             raise ClosedError("the store client is closed") from error
         if endpoint.address != self._address:  # another call has already changed the route
@@ -211,10 +239,12 @@ class PrimaryRoute:
 
 
 def _stub(channel: grpc.aio.Channel) -> StoreServiceStub:
-    """Create a stub whose Publish accepts serialized requests, and that can return a ReadRange page unparsed.
+    """Create a Store stub with variants of some gRPC methods that avoid unnecessary work.
 
-    `PublishOnce` is the same method for a stream of one request. It opens, writes and ends the stream in one step, so
-    the request does not wait for other work on the event loop in between.
+    - `Publish` accepts requests that are already serialized.
+    - `ReadRangeSerialized` returns a ReadRange response without parsing it.
+    - `PublishOnce` calls Publish with a single request. It opens, writes and ends the stream in one step, so the
+      request does not wait for other work on the event loop in between.
     """
     stub = StoreServiceStub(channel)
     stub.Publish = channel.stream_stream(PUBLISH, response_deserializer=pb.PublishResponse.FromString)
@@ -224,7 +254,11 @@ def _stub(channel: grpc.aio.Channel) -> StoreServiceStub:
 
 
 def cut_off() -> AbstractContextManager[None]:
-    """Guard a call whose channel may be closed concurrently; see `cancellation.raise_if_interrupted`."""
+    """Return a context in which a call fails with a gRPC error if its channel is closed.
+
+    Without it, gRPC would raise `CancelledError`. The channel can be closed at any time, because of another call's
+    failure.
+    """
     return cancellation.raise_if_interrupted(_demoted)
 
 

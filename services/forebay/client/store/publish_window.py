@@ -1,4 +1,7 @@
-"""Numbers published messages, and keeps them until they are confirmed. No I/O."""
+"""Gives published messages sequence numbers, and keeps them for resending until the Store confirms them.
+
+This module does no I/O.
+"""
 
 from bisect import bisect_right
 from collections import deque
@@ -16,9 +19,15 @@ from forebay.runtime.grpc import proto_wire
 
 MESSAGES = pb.PublishRequest.DESCRIPTOR.fields_by_name["messages"].number
 MAX_MESSAGE_BYTES = 64 << 20
-"""The highest `messages.maxSize` of any store. Sending more could break the stream that other messages share."""
+"""The largest message size in bytes that a Store can be configured to accept (`messages.maxSize`).
+
+The client refuses larger messages itself, because they could break the stream that other messages share.
+"""
 MAX_BATCH_BYTES = 16 << 20
-"""Keeps a request within gRPC's limit, whatever `PublishSettings.batch_bytes` is."""
+"""Upper limit in bytes on a publish request with several messages.
+
+It keeps the request within gRPC's limit, whatever `batch_bytes` is.
+"""
 
 
 class Request(NamedTuple):
@@ -32,7 +41,7 @@ class Request(NamedTuple):
 
     @property
     def end(self) -> int:
-        """The sequence number after the last message."""
+        """The sequence number of this request's last message, plus one."""
         return self.first + len(self.contents)
 
     def encoded(self) -> bytes:
@@ -41,44 +50,54 @@ class Request(NamedTuple):
 
 
 class PublishWindow:
-    """Numbers messages, batches them into requests, and keeps them for retransmission until they are confirmed."""
+    """A publisher's buffer of unconfirmed messages.
+
+    It gives each message a sequence number, and groups the messages into requests. It keeps them for resending until
+    the Store confirms them.
+    """
 
     def __init__(self, settings: PublishSettings, first: int = 1) -> None:
-        """`first` is the number of the first message."""
+        """Create an empty window whose first message gets the sequence number `first`."""
         self._settings = settings
         self.next = first
         """Sequence number of the next message."""
         self.settled = first
-        """Number of the first message without an outcome."""
+        """Sequence number of the first message that the Store has not yet confirmed or refused."""
         self.size_bytes = 0
         """Size of the unconfirmed messages."""
         self._waiting: list[bytes] = []
         """Serialized messages that are not in a request yet."""
         self._next_unbatched = first
-        """Sequence number of the first of those."""
+        """Sequence number of the first message that is not in a request yet."""
         self._requests: deque[Request] = deque()
         """Requests that have been built and are not fully confirmed."""
         self._sent = 0
-        """Number of those that were sent on the current stream."""
+        """Number of requests at the front of `_requests` that were already sent on the current Publish stream."""
         self._end = first
-        """The sequence number after the last message sent on the current stream."""
+        """The highest sequence number sent on the current Publish stream, plus one."""
         self._stream_first = first
         self.resent_end = first
-        """The sequence number after the last message sent on an earlier stream."""
+        """The highest sequence number sent before the current Publish stream was opened, plus one.
+
+        An unconfirmed message with a lower number is therefore being resent.
+        """
         self._probing = False
-        """Whether the oldest message is sent alone, and nothing else until it has its outcome."""
+        """Whether messages are being sent one at a time, to find one that makes the stream fail.
+
+        Nothing else is sent until the Store has answered the oldest message.
+        """
 
     def __len__(self) -> int:
         return self.next - self.settled
 
     @property
     def full(self) -> bool:
-        """Whether the window has reached a limit."""
+        """Whether the unconfirmed messages have reached `window_messages` or `window_bytes`."""
         return len(self) >= self._settings.window_messages or self.size_bytes >= self._settings.window_bytes
 
     @property
     def has_unsent(self) -> bool:
-        """Whether there are messages that the current stream has not sent."""
+        """Whether any buffered messages still have to be sent on the current Publish stream."""
         return self._end < self.next
 
     @property
@@ -88,12 +107,12 @@ class PublishWindow:
 
     @property
     def in_flight(self) -> int:
-        """Number of messages that the current stream has sent, and that have no outcome."""
+        """Number of messages that were sent on the current stream, and that the Store has not answered yet."""
         return self._end - self.settled
 
     @property
     def sent_end(self) -> int:
-        """The sequence number after the last message sent on any stream."""
+        """The highest sequence number sent so far, on the current or an earlier Publish stream, plus one."""
         return max(self._end, self.resent_end)
 
     @property
@@ -102,13 +121,19 @@ class PublishWindow:
         return self._end == self._stream_first + 1
 
     def request_limits(self) -> tuple[int, int]:
-        """Return how many further messages, and how many bytes, fit into the window and into one request."""
+        """Return the maximum number of messages and of bytes for the next publish request.
+
+        The limits come from the batch settings and from the room that is left for unconfirmed messages.
+        """
         settings = self._settings
         max_count = min(settings.batch_messages, settings.window_messages - len(self))
         return max_count, min(settings.batch_bytes, MAX_BATCH_BYTES, settings.window_bytes - self.size_bytes)
 
     def add(self, messages: Sequence[pb.Message]) -> int:
-        """Add messages and return the last one's number. Stops with `OversizedError` at one above 64 MiB."""
+        """Add messages to the send buffer, and return the sequence number of the last one.
+
+        Raises `OversizedError` at a message above 64 MiB. The messages before that one are still added.
+        """
         try:
             contents = list(map(pb.Message.SerializeToString, messages))
         except TypeError:
@@ -116,7 +141,10 @@ class PublishWindow:
         return self.add_serialized(contents)
 
     def add_serialized(self, contents: Sequence[bytes]) -> int:
-        """Like `add`, for serialized messages."""
+        """Add already serialized messages to the send buffer, and return the sequence number of the last one.
+
+        Raises `OversizedError` at a message above 64 MiB.
+        """
         size = sum(map(len, contents))
         for at, content in enumerate(contents if size > MAX_MESSAGE_BYTES else ()):
             if len(content) > MAX_MESSAGE_BYTES:
@@ -128,14 +156,17 @@ class PublishWindow:
         return self.next - 1
 
     def withdraw(self, first: int) -> None:
-        """Remove the messages from a number on, as far as they have never been sent."""
+        """Discard the unsent messages whose sequence numbers are `first` or higher.
+
+        Messages that are already part of a publish request are kept.
+        """
         keep = max(0, first - self._next_unbatched)
         self.size_bytes -= sum(map(len, self._waiting[keep:]))
         del self._waiting[keep:]
         self.next = self._next_unbatched + len(self._waiting)
 
     def take(self) -> bytes:
-        """Return the next serialized request. Call it only if `ready`."""
+        """Return the next publish request to send, serialized. Call this only if the property `ready` is true."""
         if self._sent == len(self._requests):
             self._requests.append(self._build_request())
         request = self._requests[self._sent]
@@ -144,7 +175,11 @@ class PublishWindow:
         return request.encoded()
 
     def take_at_most(self, size: int) -> bytes:
-        """After `rewind`: like `take`, but with at most this many bytes of messages, or else only one."""
+        """Return the next serialized publish request, limited to `size` bytes of messages.
+
+        The request has at least one message, even if that is larger. Call this only after `rewind` has prepared the
+        unconfirmed messages for resending.
+        """
         request = self._requests.popleft() if self._requests else self._build_request()
         totals = list(accumulate(map(len, request.contents)))
         count = max(1, bisect_right(totals, size))
@@ -164,12 +199,12 @@ class PublishWindow:
         return request
 
     def oldest_size(self) -> int:
-        """Return the size of the first message without an outcome, which must have been sent."""
+        """Return the size in bytes of the oldest message that the Store has not answered. It must have been sent."""
         request = self._requests[0]
         return len(request.contents[self.settled - request.first])
 
     def oldest_address(self) -> str:
-        """Return the address of the first message without an outcome; empty if it is unknown."""
+        """Return the routing key of the oldest unconfirmed message, or an empty string if it is unknown."""
         if not self._requests:
             return ""
         request = self._requests[0]
@@ -179,7 +214,10 @@ class PublishWindow:
             return ""
 
     def settle(self, confirm: pb.Confirm) -> None:
-        """Release confirmed messages. Raises `ProtocolError` for an unknown outcome or an out-of-order confirm."""
+        """Stop keeping the messages that a confirm from the Store covers.
+
+        Raises `ProtocolError` for an unknown outcome or an out-of-order confirm.
+        """
         if confirm.outcome not in _OUTCOMES:
             raise ProtocolError(f"the store returned unknown outcome {confirm.outcome}: upgrade the client")
         if confirm.first != self.settled or not 0 < confirm.count <= self._end - self.settled:
@@ -204,11 +242,15 @@ class PublishWindow:
             self._requests[0] = Request(self.settled, left, request.size_bytes)
 
     def probe(self) -> None:
-        """After `rewind`: give each message of the oldest request its own, to find one that makes streams fail."""
+        """Split the oldest unconfirmed publish request into one request per message.
+
+        This reveals which message keeps making the stream fail. Call it only after `rewind` has prepared the messages
+        for resending.
+        """
         if not self._requests:
             return
         request = self._requests.popleft()
-        singles = [Request(number, [each], len(each)) for number, each in enumerate(request.contents, request.first)]
+        singles = [Request(number, [body], len(body)) for number, body in enumerate(request.contents, request.first)]
         self._requests.extendleft(reversed(singles))
         self.size_bytes += sum(map(len, request.contents)) - request.size_bytes
         self._probing = True

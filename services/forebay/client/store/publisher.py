@@ -1,13 +1,15 @@
 """Publishes messages with confirms over a stream that reconnects and retransmits automatically.
 
-- A message was sent, and the stream broke. It is sent again with its number, so the Store can skip a duplicate. If it
-  fails later, its error has `may_arrive`.
-- The Store is disconnected or blocked. Messages stay here, so that a caller that gives up can still withdraw its own.
-- The Store refuses a message. It is not sent again. With `keeps_key_order`, the Store also refuses later messages with
-  its ordering key. It forgets these held keys with the stream, so the next stream names them.
-- A proxy keeps refusing a message; see `resending.py`. All keys are then held, because only the Store knows which
-  key the message has.
-- An older Store ends the stream at an invalid message. The suspects are sent one by one, so that only that one fails.
+- If the stream breaks, unconfirmed messages are resent with the same sequence numbers, so the Store can skip
+  duplicates. If such a message fails later, its error has `may_arrive` set.
+- While the Store is disconnected or blocks publishing, messages wait in the client. A caller that gives up can
+  therefore still withdraw its message.
+- A message that the Store refuses is not resent. With `keeps_key_order`, the Store also refuses later messages with the
+  same ordering key. It forgets these blocked keys when a stream ends, so each new stream lists them again.
+- If a proxy keeps refusing a message, that message fails; see `resending.py`. With `keeps_key_order`, all keys are then
+  blocked, because only the Store can tell which key the message has.
+- An older Store ends the stream when it gets an invalid message. The unconfirmed messages are then sent one by one, so
+  that only the invalid one fails.
 """
 
 import asyncio
@@ -54,13 +56,19 @@ Call = grpc.aio.StreamStreamCall[Any, pb.PublishResponse]
 CLOSE_SECONDS = 5.0
 """Time that `close` waits for the store to end the stream."""
 ALL_QUEUES = 0
-"""In `PublishRequest.held_keys`, the entry for every key of every queue."""
+"""A wildcard for `PublishRequest.held_keys`, which lists the ordering keys whose messages the Store must refuse.
+
+It stands for every ordering key of every queue.
+"""
 
 log = LibraryLogger(__name__)
 
 
 class SingleMessage:
-    """A message whose caller waits for its outcome. It is numbered only as it is sent, so it can be withdrawn."""
+    """The message of one `publish` call, with the waiter for its confirm.
+
+    It gets its sequence number only when it is sent, so that a cancelled call can still discard it.
+    """
 
     __slots__ = ("content", "number", "waiter")
 
@@ -71,11 +79,14 @@ class SingleMessage:
 
 
 class Publisher:
-    """A stream of numbered messages. Create it with `Store.publisher` and use it with `async with`.
+    """Publishes messages to a Store over one stream, and gives each a sequence number.
 
-    After a lost connection, unconfirmed messages are resent with the same name and numbers, so the store deduplicates
-    them. Without `keep_key_order`, a refusal affects only its own message. Leaving the context calls `flush`, unless an
-    exception is propagating. After `sys.exit(0)`, it waits for up to five seconds, and logs what is not stored.
+    Create it with `Store.publisher`, and use it with `async with`. After a lost connection, unconfirmed messages are
+    resent with the same publisher name and sequence numbers, so the Store deduplicates them. If the Store refuses a
+    message, later messages are not affected, unless `keep_key_order` is set.
+
+    Leaving the block calls `flush`, unless an exception is propagating. After `sys.exit(0)`, the publisher waits up to
+    five seconds for confirms, and logs the messages that are not stored.
     """
 
     def __init__(
@@ -89,11 +100,14 @@ class Publisher:
         exclusive: bool = True,
         keeps_key_order: bool = False,
     ) -> None:
-        """See `Store.publisher` for the arguments."""
+        """Create a publisher that sends messages to the Store through `route`.
+
+        Applications get one from `Store.publisher`, which also describes the arguments.
+        """
         self._name = PublisherName(as_name("name", name or ""), exclusive=exclusive)
         self.name = self._name.text
         self.counts = PublishCounts()
-        """Counts of the outcomes received so far."""
+        """Counts of this publisher's messages by the outcome that the Store reported, such as duplicate or unrouted."""
         self.tally = self.counts  # its former name
         self.blocked = ""
         """The reason why the store currently blocks publishing; empty if it does not."""
@@ -103,18 +117,25 @@ class Publisher:
         self._settings = settings or PublishSettings()
         self._window = PublishWindow(self._settings, 1 if first is None else as_integer("first", first, 0, MAX_UINT64))
         self._singles: OrderedDict[SingleMessage, int] = OrderedDict()
-        """Those that have not been sent, each with its place in the order of submission."""
+        """Unsent messages from individual `publish` calls, each with its position in the order of submission."""
         self._submitted = 0
         self._keeps_key_order = keeps_key_order
         self._held_keys: set[int] = set()
-        """The ordering keys with a refused message. The store forgets them when a stream ends."""
+        """The ordering keys that are blocked because the Store has refused a message with that key.
+
+        To preserve order, the Store must also refuse later messages with these keys. It forgets the keys when a stream
+        ends, so the publisher sends them at the start of each new stream.
+        """
         self._doubtful_end = 0
-        """Messages below this number may have been stored by a stream that broke."""
+        """The sequence number below which a message may already be stored, even without a confirm.
+
+        Those messages were sent on a stream that later broke.
+        """
         self._clock = clock or SystemClock()
         self._connected_at: float | None = None
         """Time at which the store first responded on the current stream."""
         self._yielded_at = self._window.next
-        """Number of the last message after which `send` let the stream run."""
+        """Sequence number at which `send` last yielded to the event loop, so that the stream's task could run."""
         self._confirmations = ConfirmWaiters()
         backoff, timeout = self._settings.backoff, self._settings.retry_timeout
         self._retrying = StreamRetry("publishing", backoff, timeout, self._clock, route.bootstrap)
@@ -152,15 +173,18 @@ class Publisher:
 
     @property
     def _has_unconfirmed(self) -> bool:
-        """Whether a message has been sent, and has no outcome."""
+        """Whether any message has been sent that the Store has not confirmed or refused yet."""
         return self._window.settled < self._window.sent_end
 
     def _outstanding(self) -> int:
-        """Return the number of messages without an outcome, apart from those that their callers have given up."""
+        """Return the number of messages that the Store has not confirmed or refused yet.
+
+        Messages whose callers have timed out or were cancelled are not counted.
+        """
         return len(self._window) + len(self._singles) - self._confirmations.abandoned
 
     async def _hand_over(self, seconds: float) -> None:
-        """Give the outstanding messages time to be stored. A failure is logged instead of raised."""
+        """Wait up to `seconds` for the unconfirmed messages to be stored. A failure is logged instead of raised."""
         await hand_over(until(lambda: self.over or not self._outstanding()), seconds)
         if self.over and not self._ending:
             self._log_unfinished()
@@ -186,7 +210,7 @@ class Publisher:
         self._running.add_done_callback(self._ended)
 
     async def send(self, messages: Iterable[pb.Message]) -> int:
-        """Queue messages for sending, waiting only while the unconfirmed window is full.
+        """Queue messages for sending, waiting while the unconfirmed window is full.
 
         They are batched automatically. Use `settled` or `flush` to wait for their outcomes. If the call is cancelled,
         those that have not been sent are withdrawn, unless another call has queued messages behind them.
@@ -287,7 +311,10 @@ class Publisher:
         return self._checked(confirm, message.address)
 
     def _submit(self, single: SingleMessage) -> None:
-        """Queue a message. Its waiter receives the confirm, or the failure of the publisher."""
+        """Queue the message of a `publish` call for sending.
+
+        Its waiter later receives the Store's confirm, or the error with which the publisher has failed.
+        """
         if self._running is None or self.over:
             raise with_fate(self._error, may_arrive=False) from self._error.__cause__
         if len(single.content) > MAX_MESSAGE_BYTES:
@@ -301,7 +328,10 @@ class Publisher:
         self._has_capacity.set()
 
     def _time_out(self, single: SingleMessage, seconds: float, problem: str) -> Exception:
-        """Withdraw a message, and return the error for its caller."""
+        """Stop waiting for a message whose `publish` call has timed out, and return the error to raise.
+
+        The message is discarded if it has not been sent yet.
+        """
         self._withdraw(single)
         cause = problem or "check that the service is running, or raise the timeout"
         return self._failure_of(single, DeadlineExceededError(f"no result within {seconds:g} s: {cause}"))
@@ -357,14 +387,21 @@ class Publisher:
             await clean_up(asyncio.gather(self._running, return_exceptions=True))
 
     async def _resume(self, last_number: Callable[[str], Awaitable[int]]) -> None:
-        """Before `start`: continue after the last number in the store, which no other publisher can raise any more."""
+        """Make the sequence numbers continue after the last one that the Store has from this publisher name.
+
+        Call this before `start`. It first gets exclusive use of the name, so that no other publisher can store a higher
+        number in the meantime.
+        """
         await self._acquire_name()
         self._window = PublishWindow(self._settings, await last_number(self.name) + 1)
         self._yielded_at = self._window.next
         self._name.note_resumed()
 
     async def _wait_for_singles(self) -> None:
-        """Wait until the messages of earlier `publish` calls have their numbers."""
+        """Wait until the messages of earlier `publish` calls have received their sequence numbers.
+
+        This keeps the caller's messages from overtaking them.
+        """
         submitted = self._submitted
         while self._singles and next(iter(self._singles.values())) <= submitted:
             self._has_capacity.clear()
@@ -384,7 +421,7 @@ class Publisher:
             raise self._error
 
     def _ended(self, running: "asyncio.Task[None]") -> None:
-        """Fail all waiters once the stream task has finished."""
+        """Fail all callers that still wait for a confirm, because the task that runs the Publish stream has ended."""
         error = None if running.cancelled() else running.exception()
         self._error = error if isinstance(error, Exception) else ClosedError("the publisher is closed")
         if isinstance(self._error, ForebayError):
@@ -444,7 +481,10 @@ class Publisher:
         await self._retrying.wait_after(error, endpoint.channel, led=redirect is Redirect.PRIMARY, retry=retry)
 
     async def _refuse_if_too_large(self, error: AioRpcError) -> bool:
-        """Give up the only message of a failed call if a proxy keeps refusing it. Return whether it did."""
+        """Fail a message as too large if a proxy has refused it repeatedly.
+
+        This applies only while exactly one message is in flight. Returns whether the message was failed.
+        """
         window = self._window
         if window.in_flight != 1:
             return False
@@ -458,9 +498,13 @@ class Publisher:
         return bool(reason)
 
     def _isolate_fault(self, error: AioRpcError) -> bool:
-        """Rewind after a failed stream. Return whether a message may have caused it, and the next can start at once.
+        """Prepare to resend the unconfirmed messages after the Publish stream has failed.
 
-        Earlier releases end the stream at an invalid message. It is found by sending the suspects one by one.
+        Older Stores end the whole stream when they receive an invalid message. The publisher finds that message by
+        resending the messages one at a time.
+
+        Returns True if an invalid message may have caused the failure. The caller can then open the next stream without
+        a delay.
         """
         window = self._window
         failure = from_rpc_error(error)
@@ -500,7 +544,10 @@ class Publisher:
             raise ProtocolError(f"the store ended the stream and left {len(self._window)} messages without an outcome")
 
     async def _send_one_request(self, stub: Any) -> None:
-        """Send the oldest messages in a call of their own, and wait for their outcomes."""
+        """Send the oldest unconfirmed messages in a separate Publish call, and wait for the Store's confirms.
+
+        The call is kept small, to stay below a proxy's size limit.
+        """
         window = self._window
         request = window.take_at_most(SAFE_CALL_BYTES)
         # Serialized messages merge when they are joined.
@@ -535,7 +582,10 @@ class Publisher:
         await call.done_writing()
 
     def _prepare_request(self) -> bool:
-        """Return whether the window has a request to send, after giving it the next single messages if it had none."""
+        """Return whether a request is ready to send.
+
+        If nothing else is unsent, first build one from the messages of waiting `publish` calls.
+        """
         window = self._window
         if self._singles and not window.has_unsent and not window.full:
             contents: list[bytes] = []
@@ -548,7 +598,10 @@ class Publisher:
         return window.ready
 
     def _take_singles(self) -> list[SingleMessage]:
-        """Remove the single messages for one request, and those whose callers have just been cancelled."""
+        """Dequeue as many messages of waiting `publish` calls as fit into one request.
+
+        Messages whose callers were cancelled are dropped.
+        """
         max_count, max_bytes = self._window.request_limits()
         taken: list[SingleMessage] = []
         size = 0

@@ -1,4 +1,7 @@
-"""A publisher's name: who owns it, and whether a duplicate under it is the publisher's own message. No I/O."""
+"""Manages the publisher name under which the Store deduplicates messages.
+
+It also handles the conflicts that arise when two publishers use the same name. This module does no I/O.
+"""
 
 from secrets import token_hex
 
@@ -8,7 +11,7 @@ CONFLICTS = frozenset({"PUBLISHER_IN_USE", "PUBLISHER_REPLACED"})
 
 
 class PublisherName:
-    """A name that the application has chosen, or a random one."""
+    """The name under which the Store deduplicates a publisher's messages: chosen by the application, or random."""
 
     def __init__(self, name: str, *, exclusive: bool) -> None:
         self.text = name or token_hex(8)
@@ -17,22 +20,29 @@ class PublisherName:
         self._is_resumed = False
 
     def request(self, *, forwarding: bool) -> bytes:
-        """Return the first request of a call."""
+        """Return the opening request of a Publish call, which identifies the publisher."""
         request = pb.PublishRequest(publisher=self.text, owner=self._owner, acquire=self.must_acquire)
         request.isolate_faults = True
         request.forwarding = forwarding
         return request.SerializeToString()
 
     def outlasts(self, reason: str) -> bool:
-        """Return whether a call has failed because of a conflict over the name that is to be waited out."""
+        """Return whether to retry after an error with this `reason`, because another publisher is using the name."""
         return reason in CONFLICTS and (self.must_acquire or not self._owner)
 
     def note_resumed(self) -> None:
-        """Note that the numbers continue after the last one in the store, so that every message is new."""
+        """Record that this publisher continues after the last sequence number that the Store has for its name.
+
+        From then on, none of its new messages should be reported as a duplicate.
+        """
         self._is_resumed = True
 
     def judge(self, confirm: pb.Confirm, *, was_resent: bool) -> pb.Confirm:
-        """Return a confirm, or a refusal if it reports duplicates that may be another publisher's messages."""
+        """Return the Store's confirm, but change it to a refusal if it wrongly calls a new message a duplicate.
+
+        This concerns a publisher from `resume_publisher`. If another publisher has the same name, it may already have
+        used the message's sequence number.
+        """
         if confirm.outcome != pb.OUTCOME_DUPLICATE or not self._is_resumed or was_resent:
             return confirm
         problem = f"the store already has this number from a publisher named {self.text!r}"

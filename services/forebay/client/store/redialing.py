@@ -1,7 +1,9 @@
-"""Reconnects a channel sooner than gRPC would, for a worker whose reservation is running out.
+"""Reconnects a worker's channel sooner than gRPC would, while the Store still reserves its messages.
 
-gRPC backs off after a refused attempt, and waits five seconds for an unanswered one. A Service leads to a lost node for
-a while, so a new attempt can succeed at once. Earlier attempts continue, because the link may only be slow.
+gRPC backs off after a refused connection attempt, and waits five seconds for an unanswered one. A Kubernetes Service
+keeps routing some connections to a failed machine for a while, so one attempt may hang although a new one would succeed
+at once. This module therefore starts further attempts in parallel. Earlier attempts continue, because the link may only
+be slow.
 """
 
 import asyncio
@@ -13,12 +15,19 @@ from forebay.runtime import ClientChannel
 
 INTERVAL_SECONDS = 0.5
 REDIAL_SECONDS = 5.0
-"""The length of a reservation. After it, gRPC's own attempts suffice for the wait that follows a Store's start."""
+"""Seconds for which a disconnected worker makes extra connection attempts, in addition to gRPC's own.
+
+This is how long a Store reserves the worker's messages. A Store that has restarted waits for its workers too, and
+gRPC's own attempts are frequent enough for that wait.
+"""
 POLL_SECONDS = 0.02
 
 
 async def redial(channel: ClientChannel, seconds: float) -> bool:
-    """Begin a further attempt at each interval, and return whether the channel is connected within `seconds`."""
+    """Try to connect `channel` for up to `seconds`, and return whether that succeeded.
+
+    An additional connection attempt starts every `INTERVAL_SECONDS`.
+    """
     attempts: list[ClientChannel] = []
     loop = asyncio.get_running_loop()
     next_at = loop.time() + INTERVAL_SECONDS
@@ -39,7 +48,11 @@ async def redial(channel: ClientChannel, seconds: float) -> bool:
 
 
 async def _is_connected(channel: ClientChannel, attempts: list[ClientChannel]) -> bool:
-    """Give the channel the connection of an attempt if it needs one. Close failed attempts, which gRPC would repeat."""
+    """Return whether `channel` is connected, or could take over the connection of one of the `attempts`.
+
+    Each attempt is a copy of the channel that is trying to connect. Failed copies are closed, because gRPC would
+    otherwise keep retrying them.
+    """
     if _state(channel) is grpc.ChannelConnectivity.READY:
         return True
     for attempt in list(attempts):

@@ -1,40 +1,67 @@
-"""Decides when a consumer pauses between two deliveries to send its settlements."""
+"""Decides when a consumer pauses between two deliveries to send its acks, requeues and rejections."""
 
 import math
 
 BURST = 32
-"""Settlements that can each be sent at once after a quiet period, before batching sets in."""
+"""Number of acknowledgements that a consumer may send one by one after an idle period.
+
+Further acknowledgements are collected into batches.
+"""
 FAST_BATCH = 16
-"""Settlements in one request that show that the handlers are fast."""
+"""A consumer's handlers count as fast once one request carries at least this many acknowledgements."""
 FAST_INTERVALS = 10
-"""Intervals for which fast handlers run without a pause. It exceeds the time slices of a busy machine."""
+"""How long a consumer with fast handlers runs without pausing to send acknowledgements.
+
+It is a multiple of the usual interval between pauses. The resulting time is longer than the scheduler's time slices on
+a busy machine.
+"""
 FAST_REQUESTS = 4
-"""Small requests in a row after which handlers no longer count as fast."""
+"""Number of consecutive small requests after which a consumer's handlers no longer count as fast.
+
+A request is small if it carries fewer than `FAST_BATCH` acknowledgements.
+"""
 
 
 class SettlementPacer:
-    """A token bucket of requests: each settlement of a slow handler leaves at once, and fast handlers keep batching."""
+    """A token bucket that limits how often a consumer pauses to send its acks, requeues and rejections.
+
+    If the message handlers are slow, each result is sent at once. If they are fast, results are sent in batches.
+    """
 
     def __init__(self, interval: float) -> None:
-        """`interval` is the time that earns one request, in seconds."""
+        """Create a pacer that allows one pause for sending acknowledgements per `interval` seconds, on average."""
         self.due = -math.inf
-        """Time from which buffered settlements are sent before the next delivery."""
+        """The monotonic time at which the consumer must next send its buffered acknowledgements.
+
+        Once it has passed, the consumer sends them before it gives the application another message.
+        """
         self._interval = interval
         self._fast_requests = 0
 
     def paused(self, seconds: float, now: float) -> None:
-        """Note a pause to send. It earns no request, or a slow connection would get one per settlement."""
+        """Record that the consumer has paused for `seconds` to send acknowledgements.
+
+        The pause does not count toward the time until the next pause. Otherwise, on a slow connection, the next pause
+        would always be due, and every acknowledgement would get a request of its own.
+        """
         self.due = min(self.due + seconds, now + self._interval)
         self.resume(now)
 
     def sent(self, settlements: int, now: float) -> None:
-        """Charge a request, whatever caused it."""
+        """Record that a request was sent, and schedule the next pause for sending acknowledgements.
+
+        `settlements` is the number of acks, requeues and rejections in the request.
+        """
         self.due = min(max(self.due, now - BURST * self._interval), now) + self._interval
         if settlements:
             self._fast_requests = FAST_REQUESTS if settlements >= FAST_BATCH else max(0, self._fast_requests - 1)
         self.resume(now)
 
     def resume(self, now: float) -> None:
-        """Note that the handlers continue after a wait. Fast ones earn no request by waiting."""
+        """Record that the application is handling messages again after a wait.
+
+        If its handlers have been fast, the next sending of acknowledgements is postponed, so that more fit into one
+        request.
+        """
         if self._fast_requests:
             self.due = now + FAST_INTERVALS * self._interval

@@ -1,4 +1,7 @@
-"""Asks a Store's mirrors whether its primary has been replaced. `forebay.protocols.referrals` describes the steps."""
+"""Detects a Store's failover by asking its mirror pods whether the primary pod has been replaced.
+
+The module `forebay.protocols.referrals` describes the protocol.
+"""
 
 import asyncio
 from collections.abc import Callable, Iterator, Sequence
@@ -16,7 +19,11 @@ from forebay.runtime.grpc.heartbeats import HEARTBEATS
 from forebay.runtime.grpc.login_metadata import Metadata
 
 FIRST_DELAY_SECONDS = 1.0
-"""Short streams need no watch. Nothing is missed, because a mirror also reports an earlier failover."""
+"""Seconds that a client waits before it starts watching for a failover of the Store's primary.
+
+The delay saves short streams the cost of the watch. A failover during the delay is still noticed, because a mirror pod
+also reports past failovers.
+"""
 QUICK_ATTEMPTS = 8
 QUICK_SECONDS = 0.5
 MAX_DELAY_SECONDS = 60.0
@@ -24,16 +31,20 @@ ANSWER_SECONDS = 10.0
 
 
 class Primary(NamedTuple):
-    """The primary, as the headers of a stream have described it."""
+    """A Store's primary pod, its epoch and its mirrors, as the response headers of a stream describe them."""
 
     pod: str
     epoch: str
     mirrors: Sequence[str]
-    """The addresses of the other pods."""
+    """The addresses of the Store's standby pods, which replicate from this primary."""
 
 
 class SuccessorWatch:
-    """Keeps one watch open, at a mirror's own address or else at the bootstrap address, which may lead to any pod."""
+    """Detects a failover by asking one of the Store's standby pods (mirrors) to report a new primary.
+
+    It connects to a mirror's own address if it can. Otherwise it uses the client's original address, which may lead to
+    any pod.
+    """
 
     def __init__(
         self,
@@ -42,16 +53,29 @@ class SuccessorWatch:
         connect: Callable[[str], ClientChannel] | None,
         on_replaced: Callable[[Primary, ClientChannel], None],
     ) -> None:
-        """`connect` is as for `CallGuard`. `on_replaced` may take the connection to the pod that has reported."""
+        """Prepare to watch for a failover of `primary`.
+
+        `connect` opens a channel to a pod. It is None if only the client's original channel, `bootstrap`, may be used.
+
+        After a failover, `on_replaced` is called with the old primary and the channel to the pod that reported the
+        failover. The callback may keep that channel's connection for its own use.
+        """
         self._primary = primary
         self._bootstrap = bootstrap
         self._connect = connect
         self._on_replaced = on_replaced
         self._found: asyncio.Future[Any]
-        """Gets the task of the attempt that has found a mirror."""
+        """A future that completes when one of the concurrent connection attempts first reaches a mirror pod.
+
+        Its result is the task of that attempt.
+        """
 
     async def run(self) -> None:
-        """Watch until cancelled. Attempts overlap, because one that reaches a lost node gets no answer."""
+        """Watch for a failover until cancelled.
+
+        A new connection attempt may start before the previous one has ended, because an attempt to reach a failed
+        machine gets no answer.
+        """
         mirrors = self._primary.mirrors if self._connect else ()
         addresses = cycle([*sample(mirrors, len(mirrors)), ""])
         async with asyncio.TaskGroup() as attempts:
@@ -65,7 +89,10 @@ class SuccessorWatch:
                 await asyncio.wait([self._found.result()])
 
     async def _attempt(self, address: str) -> None:
-        """Watch at a pod's address, or at the bootstrap address if it is empty."""
+        """Connect to the pod at `address`, and ask it to report when the primary is replaced.
+
+        An empty `address` means the client's original address. Connection errors are ignored.
+        """
         with suppress(AioRpcError, ForebayError, TimeoutError):
             channel = self._connect(address) if address and self._connect else self._bootstrap.duplicate()
             try:
@@ -98,7 +125,7 @@ class SuccessorWatch:
 
 
 def _delays() -> Iterator[float]:
-    """Yield the seconds after each attempt of one search."""
+    """Yield the delays in seconds between attempts to reach a mirror: short at first, then doubling up to a limit."""
     delay = QUICK_SECONDS
     yield from repeat(delay, QUICK_ATTEMPTS)
     while True:

@@ -30,18 +30,18 @@ DEFAULT_EXCHANGE = "(default)"
 
 
 def features(declared: pb.Exchange | pb.QueueDeclaration) -> str:
-    """Return the names of the flags that are set."""
+    """Return the flags of a queue or exchange, such as `durable` or `auto-delete`, separated by commas."""
     flags = ("durable", "auto_delete", "exclusive", "internal")
     return ", ".join(flag.replace("_", "-") for flag in flags if getattr(declared, flag, False))
 
 
 def is_resource(queue: pb.QueueStatus) -> bool:
-    """Return whether a StoreQueue defines a queue."""
+    """Return whether a queue is defined by a StoreQueue resource, and not by a client or by the Store itself."""
     return not queue.internal and not queue.HasField("declaration")
 
 
 def queue_origin(queue: pb.QueueStatus) -> str:
-    """Return what defines a queue."""
+    """Return the table cell that says where a queue comes from: the Store itself, a resource, or a client."""
     return "store" if queue.internal else _origin(is_resource(queue))
 
 
@@ -59,7 +59,11 @@ def blocked_key_row(key: pb.BlockedKey) -> Row:
 def exchange_row(exchange: pb.Exchange) -> Row:
     """Return a row for `EXCHANGE_COLUMNS`."""
     name = exchange.name or DEFAULT_EXCHANGE
-    inherited = [f"{each.name} {each.value} ({each.source})" for each in exchange.settings if "policy" in each.source]
+    inherited = [
+        f"{setting.name} {setting.value} ({setting.source})"
+        for setting in exchange.settings
+        if "policy" in setting.source
+    ]
     arguments = "; ".join(filter(None, [exchange.arguments, *inherited]))
     return name, exchange.type, features(exchange), arguments, _origin(exchange.configured)
 
@@ -104,15 +108,18 @@ def retained_row(message: pb.RetainedMessage) -> Row:
 
 
 def usage_rows(status: pb.GetStoreResponse) -> list[Row]:
-    """Return the rows for `USAGE_COLUMNS` of whatever is used or has a configured limit."""
+    """Return table rows that compare each virtual host's or user's resource usage with its limit.
+
+    A resource is left out if it is unused and has no configured limit.
+    """
     return [
         (
-            each.virtual_host or f"user {each.user}",
-            *(each.resource, each.used, each.limit),
-            "configuration" if each.configured else "capacity",
+            usage.virtual_host or f"user {usage.user}",
+            *(usage.resource, usage.used, usage.limit),
+            "configuration" if usage.configured else "capacity",
         )
-        for each in status.usage
-        if each.used or each.configured
+        for usage in status.usage
+        if usage.used or usage.configured
     ]
 
 
@@ -122,7 +129,7 @@ def deletion_summary(deleted: pb.DeleteSessionResponse) -> str:
 
 
 def identity(client: pb.ConnectionStatus | pb.SessionStatus | pb.MqttOrigin) -> str:
-    """Return a client's login name, with its device if it is part of a fleet."""
+    """Return a client's login name for display, followed by its device name if it has one."""
     return f"{client.user} (device {client.device})" if client.device else client.user
 
 

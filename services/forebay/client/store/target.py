@@ -1,4 +1,7 @@
-"""Where a program that moves messages publishes them: as before, to an address, to an exchange or to one queue."""
+"""Describes where moved or replayed messages are published.
+
+The target is a routing key, an exchange, a single queue, or each message's original route.
+"""
 
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -9,28 +12,38 @@ from forebay.util.qualified_names import DEFAULT_HOST, SEPARATOR, qualify, split
 
 
 class Route(NamedTuple):
-    """The fields that route a message."""
+    """The exchange and routing key with which a message is published."""
 
     exchange: str
-    """A qualified name."""
+    """The exchange's name, qualified with its virtual host."""
     address: str | None
-    """None to keep the message's own."""
+    """The routing key, or None to keep the message's own."""
 
     @property
     def fields(self) -> pb.Message:
-        """A message with only these fields. `amq.topic` is left out, since that is the default."""
+        """A protobuf `Message` in which only the exchange and the routing key of this route are set.
+
+        The exchange is left unset if it is `amq.topic`, because that is the Store's default.
+        """
         return pb.Message(exchange=None if self.exchange == TOPIC_EXCHANGE else self.exchange, address=self.address)
 
 
 @dataclass(frozen=True)
 class PublishTarget:
-    """A destination. Without any field, each message keeps its route. Raises `ValueError` for a contradiction."""
+    """The routing key, exchange or queue to which moved or replayed messages are published.
+
+    If no field is set, each message keeps its own exchange and routing key. Raises `ValueError` for an invalid
+    combination, such as `queue` with another field.
+    """
 
     address: str = ""
-    """Replaces each message's address. Without `exchange`, it is published to `amq.topic`."""
+    """The routing key that replaces each message's own. If `exchange` is empty, the messages go to `amq.topic`."""
     exchange: str = ""
     queue: str = ""
-    """The only queue that gets the messages. They pass the default exchange, so its name becomes their address."""
+    """Name of the only queue that gets the messages.
+
+    They are published to the default exchange, with this name as their routing key.
+    """
 
     def __post_init__(self) -> None:
         if self.queue and (self.address or self.exchange):
@@ -39,9 +52,10 @@ class PublishTarget:
             raise ValueError(f"{self.queue!r} names no queue: specify NAME or HOST::NAME")
 
     def route(self, virtual_host: str = DEFAULT_HOST) -> Route | None:
-        """Return the route of a message from a virtual host, or None if it keeps its own.
+        """Return the exchange and routing key for a message that comes from `virtual_host`.
 
-        The message leaves that host only if the target's name has the form `HOST::NAME`.
+        Returns None if this target is empty, so that the message keeps its own route. The message stays in
+        `virtual_host`, unless the target's queue or exchange has the form `HOST::NAME`.
         """
         name = self.queue or self.exchange or TOPIC_EXCHANGE
         host, local = split(name) if SEPARATOR in name else (virtual_host, name)

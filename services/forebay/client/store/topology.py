@@ -28,7 +28,7 @@ class TopologyCalls(ABC):
     """A base class of `Store`, with its calls for queues, exchanges, bindings, connections and MQTT sessions."""
 
     _notices: frozenset[str] = frozenset()
-    """Those that have been logged."""
+    """The Store's notices about ignored queue arguments that have already been logged."""
 
     async def declare_queue(
         self, name: str, *, durable: bool = True, auto_delete: bool = False, arguments: Arguments | None = None
@@ -73,10 +73,11 @@ class TopologyCalls(ABC):
             must_exist: Raise `NotFoundError` if it is missing.
 
         Returns:
-            The number of ready messages that it had. A durable queue's messages can be reattached.
+            The number of ready messages that the queue had. A durable queue's messages are retained for a limited time,
+            and can be recovered with `LifecycleClient.reattach`.
 
         Raises:
-            FailedPreconditionError: It is in use or not empty.
+            FailedPreconditionError: It is in use or not empty, or it is durable and the disk is full.
             PermissionDeniedError: A StoreQueue defines it.
         """
         request = pb.DeleteQueueRequest(
@@ -313,13 +314,15 @@ class TopologyCalls(ABC):
         return (await self._call(lambda stub: stub.DeleteRetained(request, timeout=TIMEOUT))).deleted
 
     async def load_mqtt_state(self, request: pb.LoadMqttStateRequest) -> pb.LoadMqttStateResponse:
-        """Load a batch of another broker's MQTT sessions or messages, as an administrator. It is safe to repeat.
+        """Import a batch of MQTT sessions or messages from another broker into the Store.
+
+        The call needs an administrator's rights, and is safe to repeat.
 
         Args:
-            request: The sessions or the messages. An empty one asks for the totals.
+            request: The sessions or the messages. An empty request asks only for the totals.
 
         Returns:
-            The outcome of each item, once it is durable.
+            The outcome of each session or message. The call returns once they are stored durably.
 
         Raises:
             PermissionDeniedError: The caller lacks full access to the virtual host.
@@ -340,7 +343,10 @@ class TopologyCalls(ABC):
                 return
 
     async def _inspect(self, call: Callable[[StoreServiceStub], Awaitable[R]]) -> R:
-        """Make a call that changes nothing. Repeat it if gRPC cancels it, as during a flood of the same method."""
+        """Make a read-only call, and retry it if gRPC cancels it.
+
+        That can happen when the server is flooded with calls of the same method.
+        """
         deadline = monotonic() + TIMEOUT
         while True:
             try:

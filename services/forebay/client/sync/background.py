@@ -1,4 +1,7 @@
-"""Runs an asyncio client on a background thread, and lets any other thread wait for its calls."""
+"""The basis of the blocking clients: an asyncio client that runs on a background thread.
+
+Any other thread can call it and wait for the result.
+"""
 
 import asyncio
 import math
@@ -29,7 +32,10 @@ DEFAULT_TIMEOUT = 30.0
 TIMEOUT_REMEDY = "check that the service is running, or raise the client's timeout"
 PAGE_ITEMS = 100
 SIGNAL_POLL_SECONDS = 0.5
-"""Python handles signals on the main thread, whose wait does not end if another thread receives one."""
+"""Interval in seconds at which a blocked main thread wakes up, so that signal handlers can run.
+
+Python runs them only on the main thread. If the OS delivers a signal to another thread, the main thread is not woken.
+"""
 
 
 class BackgroundLoop:
@@ -55,12 +61,16 @@ class BackgroundLoop:
         return self._loop
 
     def inbox(self) -> Inbox:
-        """Return the loop's inbox. Raises like `get`."""
+        """Return the `Inbox` through which other threads run callbacks on the background loop. Raises like `get`."""
         self.get()
         return self._inbox
 
     def check_may_block(self) -> asyncio.AbstractEventLoop:
-        """Like `get`, and raise `ClientError` on the loop's own thread."""
+        """Return the background event loop, after checking that the calling thread may wait for it.
+
+        Raises `ClientError` on the loop's own thread, under gevent, or in a process that was forked after the loop
+        started.
+        """
         loop = self.get()
         if running_loop() is loop:
             raise ClientError("a blocking client was called from its own event loop: use the asyncio client here")
@@ -95,7 +105,10 @@ async def _with_timeout(call: Callable[[], Awaitable[T]], seconds: float | None,
 
 
 class SyncClient(ABC, Generic[C]):
-    """Base class of the blocking clients. It creates the asyncio client on the first call, and can be pickled."""
+    """Base class of the blocking clients, each of which wraps an asyncio client.
+
+    The asyncio client is created on the first call. A blocking client can be pickled.
+    """
 
     def __init__(
         self, address: str, tls: Directory | None = None, *, timeout: Seconds | None = DEFAULT_TIMEOUT
@@ -120,7 +133,7 @@ class SyncClient(ABC, Generic[C]):
 
     @classmethod
     def connect(cls, address: str, tls: Directory | None = None, **options: Any) -> Self:
-        """Call the constructor. The asyncio clients are created under this name."""
+        """Create a client. This is the same as calling the constructor, and matches the asyncio clients' `connect`."""
         return cls(address, tls, **options)
 
     @classmethod
@@ -168,7 +181,10 @@ class SyncClient(ABC, Generic[C]):
             LOOP.run(self._client.close, None)
 
     async def _prepare_end(self, client: C) -> None:
-        """Hand over the outstanding work at the successful end of a block, and close nothing."""
+        """Wait for the asyncio client's outstanding work when a `with` block ends without an error.
+
+        The client stays open.
+        """
 
     def _call(self, call: Callable[[C], Awaitable[T]]) -> T:
         return self._run(lambda: call(self._connected()))
@@ -197,7 +213,7 @@ class SyncClient(ABC, Generic[C]):
         return self._client
 
     def _iterate(self, start: Callable[[C], AsyncIterator[T]]) -> Iterator[T]:
-        """Iterate over a paged listing, a chunk per call."""
+        """Turn an async iterator of the asyncio client into a blocking one, fetching `PAGE_ITEMS` items per call."""
         items: AsyncIterator[T] | None = None
 
         async def next_chunk(client: C) -> list[T]:

@@ -11,7 +11,10 @@ from forebay.pb.store.v1 import store_pb2 as pb
 
 
 class BlockingPublish:
-    """One call of `SyncStore.publish`. It is the `Waiter` of its message, whose methods run on the loop."""
+    """The state of one blocking `SyncStore.publish` call.
+
+    The event loop passes the message's confirm to it, which wakes the calling thread.
+    """
 
     __slots__ = ("_address", "_finished", "_given_up", "_outcome", "_publisher", "_single")
 
@@ -25,7 +28,11 @@ class BlockingPublish:
         self._finished.acquire()
 
     def run(self, publisher: Callable[[], Publisher], timeout: float | None, problem: Callable[[], str]) -> pb.Confirm:
-        """Publish, and return the confirm. Raises like `Publisher.publish`. Both functions are called on the loop."""
+        """Publish the message, block until the Store has confirmed it, and return the confirm.
+
+        `publisher` returns the publisher to use, and `problem` returns the cause to report after a timeout. Both are
+        called on the event loop. Raises the errors of `Publisher.publish`.
+        """
         LOOP.check_may_block()
         inbox = LOOP.inbox()
         seconds = math.inf if timeout is None else timeout
@@ -45,18 +52,18 @@ class BlockingPublish:
         return self._publisher._checked(self._outcome, self._address)
 
     def done(self) -> bool:
-        """See `Waiter`."""
+        """Return whether the thread that called `publish` has given up waiting for the message's confirm."""
         return self._given_up
 
     def set_result(self, outcome: pb.Confirm | Exception, /) -> None:
-        """See `Waiter`. Only the first outcome counts."""
+        """Record the outcome and wake the calling thread. Only the first outcome counts."""
         if self._outcome is None:
             self._outcome = outcome
             del self._single.waiter  # The cycle would keep the body until the next garbage collection.
             self._finished.release()
 
     def set_exception(self, error: Exception, /) -> None:
-        """See `Waiter`."""
+        """Record a failure of the publisher and wake the calling thread."""
         self.set_result(self._publisher._failure_of(self._single, error))
 
     def _submit(self, publisher: Callable[[], Publisher]) -> None:

@@ -1,4 +1,4 @@
-"""The OS thread in which a callback of a blocking client runs."""
+"""Provides the OS threads in which the blocking clients run an application's callbacks."""
 
 import asyncio
 import threading
@@ -16,10 +16,16 @@ _Call = tuple[Callable[[], Any], Future[Any]]
 
 
 class CallbackThread(Executor):
-    """Runs calls one at a time. Unlike a `ThreadPoolExecutor`, it keeps working after the main thread has ended."""
+    """An executor that runs callbacks one at a time in its own OS thread.
+
+    Unlike a `ThreadPoolExecutor`, it keeps working after the main thread has ended.
+    """
 
     def __init__(self, name: str) -> None:
-        """Start the thread now, because Python starts none while it exits."""
+        """Start the OS thread at once.
+
+        Starting it on first use could fail, because Python starts no threads while it exits.
+        """
         self._calls: SimpleQueue[_Call | None] = SimpleQueue()
         threading.Thread(target=_serve, args=(self._calls,), name=name, daemon=True).start()
 
@@ -33,11 +39,14 @@ class CallbackThread(Executor):
         return outcome
 
     async def run(self, call: Callable[[], T]) -> T:
-        """Like `asyncio.to_thread`."""
+        """Run `call` in this thread with the caller's context, and await its result."""
         return await asyncio.wrap_future(self.submit(copy_context().run, call))
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
-        """End the thread after the queued calls. This never waits, because a call may be stuck."""
+        """Make the OS thread exit after the queued calls have run.
+
+        This ignores `wait` and returns at once, because a call may be stuck.
+        """
         self._calls.put(None)
 
 

@@ -28,7 +28,9 @@ class SyncOutfeedClient(SyncClient[OutfeedClient]):
         return client._channel.problem
 
     def offer(self, articles: Iterable[bytes], settings: OfferSettings | None = None) -> list[pb.Verdict]:
-        """Offer articles and wait for their verdicts. The timeout applies to each chunk of up to 1,024 articles.
+        """Send Usenet articles to the outfeed, and return its verdicts, which say what it did with each.
+
+        The timeout applies to each chunk of up to 1,024 articles.
 
         After an error, offer all of them again: the service deduplicates by message ID.
 
@@ -37,7 +39,7 @@ class SyncOutfeedClient(SyncClient[OutfeedClient]):
             settings: Batch sizes and retry behavior.
 
         Returns:
-            Runs of verdicts, in order. Articles are numbered from 0.
+            The verdicts, in order. Each covers one or more consecutive articles, which are numbered from 0.
 
         Raises:
             ArticleTooLargeError: An article exceeds the gRPC limit.

@@ -33,7 +33,7 @@ _OPEN_CONSUMERS: set["SyncConsumer"] = set()
 
 
 class SyncDelivery(ThreadSafeDelivery):
-    """A `Delivery` that any thread may settle."""
+    """A `Delivery` whose `ack`, `requeue` and `reject` methods can be called from any thread."""
 
     __slots__ = ()
 
@@ -42,10 +42,10 @@ class SyncDelivery(ThreadSafeDelivery):
 
 
 class SyncConsumer:
-    """A blocking `Consumer`. Create it with `SyncStore.consume`, and use it with `with`.
+    """A blocking version of `Consumer`. Create it with `SyncStore.consume`, and use it in a `with` block.
 
-    Threads that share it each receive different messages. `stop` ends their iteration, and lets them settle the
-    messages that they hold.
+    Several threads can share it, and each receives different messages. `stop` ends the iteration in all of them. They
+    can then still ack, requeue or reject the messages that they have already received.
     """
 
     def __init__(self, consumer: Consumer, timeout: float | None) -> None:
@@ -96,14 +96,18 @@ class SyncConsumer:
             return False
 
     def stop(self) -> None:
-        """End the iteration, but keep settling until `close`. Any thread or signal handler may call it."""
+        """End the iteration over deliveries. Any thread or signal handler may call this.
+
+        Messages that the application already has can still be acked, requeued or rejected until `close`.
+        """
         self._consumer.stop()
 
     def flush(self) -> bool:
-        """Wait until all settlements so far are durable.
+        """Wait until the Store has made all acks, requeues and rejections so far durable.
 
         Returns:
-            True, or False if a message that was settled since this thread's last flush may be redelivered.
+            False if a message may be redelivered although it was acked, requeued or rejected since the calling thread's
+            last flush. Otherwise True.
         """
         failures = LOOP.run(self._flush, self._timeout)
         known, self._thread.failures = getattr(self._thread, "failures", 0), failures
@@ -123,8 +127,8 @@ class SyncConsumer:
 
 @atexit.register
 def _close_consumers() -> None:
-    """Send the last acknowledgements of a program that never closed its consumers."""
-    with suppress(ClientError):  # A forked process cannot, and they are not its own.
+    """At program exit, close the consumers that are still open, so that their last acknowledgements are sent."""
+    with suppress(ClientError):  # A forked process cannot close them, and they belong to its parent.
         for consumer in list(_OPEN_CONSUMERS):
             consumer.close()
 
@@ -237,7 +241,10 @@ class SyncStore(SyncClient[Store]):
         retain: bool = False,
         timeout: Seconds | None = None,
     ) -> None:
-        """Publish one message and wait until it is stored. Concurrent calls share syncs. See `Store.publish`."""
+        """Publish one message, and wait until it is stored.
+
+        Concurrent calls share the Store's disk syncs. See `Store.publish`.
+        """
         message = make_message(
             address,
             body,
@@ -305,7 +312,10 @@ class SyncStore(SyncClient[Store]):
         content_type: str = "",
         content_encoding: str = "",
     ) -> bool:
-        """Answer a request, and return whether its requester is still there. See `Store.reply`."""
+        """Send the reply to a request.
+
+        Return False if the requester has gone or asked for no reply, and otherwise True. See `Store.reply`.
+        """
         try:
             return self._call(
                 lambda store: store.reply(
@@ -325,20 +335,24 @@ class SyncStore(SyncClient[Store]):
         *,
         keep_key_order: bool = True,
     ) -> None:
-        """Publish messages in order, and wait until all are stored. The timeout applies to each chunk of up to 1,024.
+        """Publish messages in order, and wait until all are stored.
 
-        A refusal also holds back the later messages with the same ordering key. See `Store.publish_many`.
+        The timeout applies separately to each chunk of up to 1,024 messages.
+
+        If a message is refused, later messages with the same ordering key are refused too. See `Store.publish_many`.
 
         Args:
             messages: Messages from `make_message`.
             name: Publisher name. Repeating a failed call with the same name, `first` and messages adds no duplicates.
             first: Sequence number of the first message. To resume, pass `last_number(name) + 1`.
             settings: Batch, window and retry settings.
-            keep_key_order: Pass False to store the later messages of a refused one's ordering key too.
+            keep_key_order: Pass False to store later messages even if an earlier one with their ordering key was
+                refused.
 
         Raises:
-            NotStoredError: A message was unrouted or refused. The others are stored, except for those that its `held`
-                counts. Only a message above 64 MiB ends the call at once.
+            NotStoredError: A message was unrouted or refused. The other messages are still stored, except those refused
+                to keep their key's order, which the error's `held` attribute counts. Only a message above 64 MiB ends
+                the call at once.
         """
         publisher = self._call(
             lambda store: store.publisher(name, first, settings, keep_key_order=keep_key_order).__aenter__()
@@ -355,7 +369,10 @@ class SyncStore(SyncClient[Store]):
             LOOP.run(publisher.close, None)
 
     def last_number(self, name: str) -> int:
-        """Return the highest number that is stored from a named publisher, or 0. See `Store.last_number`."""
+        """Return the highest sequence number that the Store has stored from the publisher `name`, or 0 if none.
+
+        See `Store.last_number`.
+        """
         return self._call(lambda store: store.last_number(name))
 
     def consume(
@@ -435,7 +452,10 @@ class SyncStore(SyncClient[Store]):
         return self._call(lambda store: store.purge(queue))
 
     def resend(self, queue: str = "amq.set-aside", *, source: str = "") -> int:
-        """Resend the dead letters that were set aside, and return their number. See `Store.resend`."""
+        """Retry the dead letters that could not be routed, which the Store keeps in `amq.set-aside`.
+
+        Returns the number that have left that queue. See `Store.resend`.
+        """
         return self._call(lambda store: store.resend(queue, source=source))
 
     def declare_queue(
@@ -533,7 +553,10 @@ class SyncStore(SyncClient[Store]):
     def delete_sessions(
         self, pattern: str, *, offline_for: Seconds = 0, user: str = "", dry_run: bool = False
     ) -> pb.DeleteSessionResponse:
-        """End the offline MQTT sessions of an age or a pattern. See `Store.delete_sessions`."""
+        """Delete the offline MQTT sessions whose client IDs match `pattern`.
+
+        `offline_for` limits this to sessions that have been offline for that long. See `Store.delete_sessions`.
+        """
         return self._call(
             lambda store: store.delete_sessions(pattern, offline_for=offline_for, user=user, dry_run=dry_run)
         )
