@@ -23,9 +23,9 @@ class ConfiguredPeers:
         self._absent_since: dict[Endpoint, float] = {}
 
     def degradations(self, runtime: NodeRuntime, reported: Collection[bytes]) -> list[Degradation]:
-        """Return a degradation for each peer that has been absent for longer than a restart takes.
+        """Return a warning for each configured peer that has been absent for longer than a restart takes.
 
-        `reported` holds the IDs of the peers whose absence another degradation reports.
+        `reported` contains the IDs of the peers to skip, because another warning already reports their absence.
         """
         now = self._clock.monotonic()
         causes = {peer: cause for peer in runtime.unreached if (cause := _cause(runtime, peer, reported))}
@@ -43,6 +43,6 @@ def _cause(runtime: NodeRuntime, peer: Endpoint, reported: Collection[bytes]) ->
     if not addresses:
         error = runtime.resolver.errors.get(peer, "the lookup has not finished")
         return f"its host name does not resolve ({error}); check that the peer is running, its name and DNS"
-    if any(sessions.static_peers.get(each) in reported for each in addresses):
+    if any(sessions.static_peers.get(address) in reported for address in addresses):
         return ""
     return "check that the peer is running at that address, and that both nodes have the same authentication keys"

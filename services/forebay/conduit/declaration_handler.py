@@ -63,13 +63,13 @@ class DeclarationHandler:
         return pb.DeclareResourceResponse(declaration=number, rid=resource.definition.rid)
 
     def selection(self, request: pb.DeclareSelectionRequest) -> pb.DeclareSelectionResponse:
-        """Bind an ID to a pattern."""
+        """Declare a selection, which is a numeric ID that stands for a URI pattern."""
         declare = partial(self._participant.declare_selection, request.pattern, globally=request.globally)
         number, rid = self._declare_id(declare, "pattern")
         return pb.DeclareSelectionResponse(declaration=number, rid=rid)
 
     def binding(self, request: pb.DeclareBindingRequest) -> pb.DeclareBindingResponse:
-        """Declare an additional ID for a resource or selection."""
+        """Declare an additional numeric ID for a resource or for a selection (a URI pattern)."""
         declare = partial(self._participant.declare_binding, request.rid, globally=request.globally)
         number, rid = self._declare_id(declare, "rid")
         return pb.DeclareBindingResponse(declaration=number, rid=rid)
@@ -113,7 +113,7 @@ class DeclarationHandler:
         return pb.DeclareSubscriberResponse(declaration=number)
 
     def token(self, request: pb.DeclareTokenRequest) -> pb.DeclareTokenResponse:
-        """Declare a liveliness token."""
+        """Declare a liveliness token, which announces the client's presence under a URI."""
 
         def make() -> SimpleDeclaration:
             token = self._participant.declare_token(request.uri, time.monotonic())
@@ -123,7 +123,10 @@ class DeclarationHandler:
         return pb.DeclareTokenResponse(declaration=number)
 
     def answering(self, uri: str, stream: AnswerStream) -> int:
-        """Register a stream as a query handler and return the declaration number."""
+        """Register an `Answer` stream as the handler of the queries for a URI.
+
+        Return the number that identifies this registration among the clients' declarations.
+        """
         return self._declare(stream.quota, self._node.limits.resources, lambda: stream.open(uri), "uri")
 
     def _declare_id(self, declare: Callable[[float], int], field: str) -> tuple[int, int]:
@@ -139,7 +142,7 @@ class DeclarationHandler:
         if len(writes) > MAX_GUARDED_WRITES:
             raise invalid_field("guard", f"has {len(writes)} writes: must have at most {MAX_GUARDED_WRITES}")
         attachments = self._node.attachments
-        return [(attachments.get(self._client, each.publisher, Publisher).handle, each.size) for each in writes]
+        return [(attachments.get(self._client, write.publisher, Publisher).handle, write.size) for write in writes]
 
     def _admits(self, guard: list[tuple[PublisherHandle, int]]) -> bool:
         # The number of a publisher that was removed may belong to another by now.
@@ -154,7 +157,7 @@ class DeclarationHandler:
 
 
 def _check(resource: Resource, uri: str) -> None:
-    """Raise `AlreadyExistsError` if the resource was refused."""
+    """Raise `AlreadyExistsError` if a client's attempt to assign a numeric ID to `uri` was refused."""
     definition = resource.definition
     if definition.status:
         problem = f"the resource {uri} was refused: {definition.reason}"

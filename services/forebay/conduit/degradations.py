@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 def degradations(node: ServiceNode, resource: ConduitNode) -> list[Degradation]:
-    """Return the current degradations of a configured node."""
+    """Return the problems that a configured node currently reports in its status."""
     found = [
         Degradation("ResourceRefused", f"resource {uri} was refused: {reason}; change or remove its id")
         for uri, reason in node.problems()
@@ -36,8 +36,11 @@ def degradations(node: ServiceNode, resource: ConduitNode) -> list[Degradation]:
 
 
 def filling_subscriptions(node: ServiceNode) -> Iterator[Degradation]:
-    """Warn of the durable subscriptions that will soon block their publishers, and name the fullest."""
-    levels = [(*each.fullest_limit, name) for name, each in node.durable or () if not each.full]
+    """Yield a warning if durable subscriptions are so full that they will soon block publishers.
+
+    The warning names the fullest subscription.
+    """
+    levels = [(*durable.fullest_limit, name) for name, durable in node.durable or () if not durable.full]
     if filling := [(percent, limit, name) for percent, limit, name in levels if percent >= FILLING_PERCENT]:
         percent, limit, name = max(filling)
         subject = Count(len(filling), "durable subscription")
@@ -53,7 +56,9 @@ def _absent_subscriptions(node: ServiceNode) -> Iterator[Degradation]:
 
 def _blocked_subscriptions(node: ServiceNode) -> Iterator[Degradation]:
     # An outage of Redis, which stops all of them, is reported once as SpillUnavailable.
-    blocked = [(name, each) for name, each in node.durable or () if each.full or each.refusal or each.problem]
+    blocked = [
+        (name, durable) for name, durable in node.durable or () if durable.full or durable.refusal or durable.problem
+    ]
     if blocked and node.spill_manager and not node.spill_manager.problem:
         name, first = blocked[0]
         subject = Count(len(blocked), "durable subscription takes", "durable subscriptions take")
@@ -62,7 +67,7 @@ def _blocked_subscriptions(node: ServiceNode) -> Iterator[Degradation]:
 
 
 def _not_persistent(node: ServiceNode, resource: ConduitNode) -> Iterator[Degradation]:
-    configured = any(each.durability is SampleDurability.PERSISTENT for each in resource.spec.resources)
+    configured = any(declared.durability is SampleDurability.PERSISTENT for declared in resource.spec.resources)
     if resource.spec.spill_ref is None:
         cause = "the node has no Spill; set spec.spillRef" if configured or node.retained.histories else ""
     else:

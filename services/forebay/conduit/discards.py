@@ -17,7 +17,10 @@ UNCONFIRMED_REMEDY = "read faster and cancel the call at the response with `last
 
 
 class DiscardReport:
-    """Subscribers leave all the time, so these discards do not degrade the node."""
+    """Counts and logs the samples that a node discards because a subscriber left or was too slow.
+
+    These samples do not mark the node as degraded, since subscribers leave all the time.
+    """
 
     def __init__(self, counters: SampleCounters, clock: Clock) -> None:
         self._counters = counters
@@ -30,7 +33,7 @@ class DiscardReport:
         )
 
     def record_unmatched(self, uri: str, samples: int) -> None:
-        """Count accepted samples that no subscriber took."""
+        """Count the samples that the node accepted from a publisher, but that no subscriber received."""
         self._counters.unmatched += samples
         self._discarded += samples
         self._discard_log.warn(uri=uri, samples=samples, total=self._discarded, remedy=DISCARD_REMEDY)
@@ -45,5 +48,5 @@ class DiscardReport:
         self._unconfirmed_log.warn(uri=uri, samples=samples, remedy=UNCONFIRMED_REMEDY)
 
     def record_overflow(self, uri: str) -> None:
-        """Log that a subscriber takes nothing more."""
+        """Log that a subscriber was ended because its queue overflowed."""
         self._overflow_log.warn(uri=uri, remedy=OVERFLOW_REMEDY)

@@ -14,7 +14,10 @@ if TYPE_CHECKING:
 
 
 class LossReport:
-    """The samples that a node accepted and then lost, since it started. Each cause has a metric of its own."""
+    """Logs the samples that a node accepted and then lost, and shows recent losses in the node's status.
+
+    This class exports no metrics, because each cause of loss is counted by a separate metric elsewhere.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -31,7 +34,7 @@ class LossReport:
         self._log.warn(samples=samples, reason=reason, total=self._samples)
 
     def degradations(self) -> list[Degradation]:
-        """Return a degradation if there was a recent loss."""
+        """Return a `SamplesLost` warning for the node's status if samples were lost recently."""
         if self._clock.monotonic() >= self._last + REPORT_SECONDS:
             return []
         subject = Count(self._samples, "sample was", "samples were")

@@ -57,7 +57,7 @@ if TYPE_CHECKING:
 MAX_PEER_EVENTS = 10_000
 """Maximum peer events queued per watcher."""
 DRAIN_TIMEOUT = 5.0
-"""Seconds to wait at shutdown for peers to acknowledge published samples."""
+"""Seconds to wait at shutdown for peers to acknowledge the samples that this node has published."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -91,18 +91,18 @@ class ServiceNode(Listener):
         self.runtime = NodeRuntime(settings, transport, self)
         self.attachments = Attachments()
         self.peers: EventBroadcaster[PeerEvent] = EventBroadcaster(MAX_PEER_EVENTS)
-        """Session events."""
+        """Broadcasts the peers' session events to watchers."""
         self.counters = SampleCounters()
         self.losses = LossReport(clock)
         self.discards = DiscardReport(self.counters, clock)
         self.peer_problems = PeerProblemReport(clock)
         self.retained = self.runtime.core.declarations.histories.retained
-        """The samples of persistent resources."""
+        """The latest samples of the resources declared as persistent, which are kept for late subscribers."""
         self.retained.on_eviction = self._evicted
         self.durable: DurableManager | None = None
-        """None if the node has no Spill."""
+        """The durable subscriptions and retained samples, or None if the node has no Spill."""
         self.spill_manager: SpillManager | None = None
-        """None if the node has no Spill."""
+        """The publishers' overflow queues in Redis, or None if the node has no Spill."""
         self._resources: dict[DeclaredResource, Definition] = {}
         """The resources declared in the configuration."""
         self._publishers: WeakValueDictionary[int, Publisher] = WeakValueDictionary()
@@ -119,7 +119,7 @@ class ServiceNode(Listener):
         return self.runtime.core.settings.session.peer_id
 
     async def start(self) -> None:
-        """Open the sockets and start scouting. Raises `OSError`."""
+        """Open the sockets and start discovering peers. Raises `OSError`."""
         await self.runtime.open()
         self._open = True
 
@@ -142,7 +142,11 @@ class ServiceNode(Listener):
         self._declare(resources)
 
     def admit(self, devices: Sequence[Device]) -> None:
-        """Replace the devices. One that has lost a right gets no further sample. Raises `SettingError`."""
+        """Replace the list of devices that may connect to this node. Raises `SettingError`.
+
+        If a connected device is no longer listed or has lost a permission, its session ends and it gets no more
+        samples.
+        """
         core = self.runtime.core
         core.admit(devices)
         if core.sessions.peers.changed:
@@ -150,18 +154,18 @@ class ServiceNode(Listener):
         self.runtime.advance()
 
     def _declare(self, resources: Sequence[DeclaredResource]) -> None:
-        """Make the resources declared from the configuration match `resources`."""
+        """Declare the URIs that the configuration lists in `resources`, and withdraw any that it has dropped."""
         now, participant = time.monotonic(), self.runtime.participant
         for removed in set(self._resources).difference(resources):
             with suppress(UnknownDeclarationError):
                 participant.forget_resource(self._resources.pop(removed).number, now)
-        for each in resources:
-            if each not in self._resources:
+        for resource in resources:
+            if resource not in self._resources:
                 definition = participant.declare_resource(
-                    each.uri, now, rid=each.id, qos=declared_qos(each), unicast=each.unicast
+                    resource.uri, now, rid=resource.id, qos=declared_qos(resource), unicast=resource.unicast
                 )
                 definition.done = partial(self._settled, definition.done)
-                self._resources[each] = definition
+                self._resources[resource] = definition
         self._discard_unwanted()
         self.runtime.advance()
 
@@ -175,7 +179,10 @@ class ServiceNode(Listener):
             self.redefined(definition)
 
     def redefined(self, definition: Definition) -> None:
-        """Delete the retained samples of a resource if an accepted definition says that it is not persistent."""
+        """Delete the samples kept for a resource's late subscribers if it is redefined as not persistent.
+
+        A definition that states no durability, or that the peers have not accepted, deletes nothing.
+        """
         accepted = definition.status is ResultStatus.OK
         if accepted and definition.spec.qos.durability not in (None, Durability.PERSISTENT):
             self.retained.discard(definition.uri)
@@ -192,18 +199,21 @@ class ServiceNode(Listener):
         self._wake_spill_manager()
 
     def samples_discarded(self, discard: Discard) -> None:
-        """Report accepted samples that no subscriber took."""
+        """Report samples that the node accepted from a publisher, but that no subscriber received."""
         self.discards.record_unmatched(discard.uri, discard.samples)
 
     def problems(self) -> list[tuple[str, str]]:
         """Return the URI and reason of each configured resource that was refused."""
-        return [(each.uri, each.reason) for each in self._resources.values() if each.status]
+        return [(resource.uri, resource.reason) for resource in self._resources.values() if resource.status]
 
     def absent_peers(self) -> dict[bytes, str]:
-        """Return the IDs of the peers whose durable subscriptions a publisher misses, each with one of the URIs."""
+        """Return the absent peers that subscribe durably to a resource published on this node.
+
+        Each peer ID is mapped to the URI of one such resource.
+        """
         own = self.runtime.core.declarations.own
         targets = (own.targets(rid) for rid in own.published)
-        return {each.absent.peer_id: each.uri for each in targets if each.absent}
+        return {target.absent.peer_id: target.uri for target in targets if target.absent}
 
     def spill(self, publisher: int, samples: Sequence[bytes]) -> None:
         """Append samples to a publisher's spill queue."""
@@ -225,7 +235,7 @@ class ServiceNode(Listener):
         self.peer_problems.record(problem, total)
 
     def declaration_changed(self, event: DeclarationEvent) -> None:
-        """Forward refusals and conflicts to all clients."""
+        """Tell all clients that a declaration was refused or conflicts with another. Ignore other changes."""
         if event.change in {DeclarationChange.CONFLICT, DeclarationChange.REFUSED}:
             for client in self.attachments:
                 client.emit(event)
@@ -276,7 +286,10 @@ class ServiceNode(Listener):
         return PublisherHandle(self.runtime, number, self.counters)
 
     def spill_to(self, spill: Spill, name: str, recovered: Recovered | None = None) -> None:
-        """Start using `spill`, and resume what earlier processes stored. `name` identifies the node across restarts."""
+        """Start using Redis (`spill`) for durable subscriptions and for publishers' overflow queues.
+
+        Data that this node stored before a restart is picked up again. `name` identifies the node across restarts.
+        """
         self.durable = DurableManager(spill, name, self.runtime, self.losses, self._clock, self._tasks)
         self.durable.start(recovered, self._discard_unwanted)
         self.spill_manager = SpillManager(spill, name, self._clock)
@@ -288,16 +301,16 @@ class ServiceNode(Listener):
         await self.spill_manager.resume(self._recover_publisher, self.limits.spill_buffer_bytes)
 
     def _recover_publisher(self, owner: SpoolOwner) -> PublisherHandle:
-        """Declare a publisher for a spool left by an earlier process."""
+        """Declare a publisher that sends the spilled samples which an earlier process left in Redis."""
         options = PublisherOptions(
             owner.resource, owner.conduit, owner.reliable, Congestion.SPILL, 0, owner.switching, 0
         )
         return self._publish(options)
 
     def withdraw_subscribers(self) -> None:
-        """Before a stop, move the samples that wait for clients into their queues, which then take no more."""
-        declared = (each for client in self.attachments for each in client.declared.values())
-        subscribers = [each for each in declared if isinstance(each, Subscriber)]
+        """At shutdown, move all pending samples into the clients' queues, and unsubscribe the clients."""
+        declared = (item for client in self.attachments for item in client.declared.values())
+        subscribers = [item for item in declared if isinstance(item, Subscriber)]
         for subscriber in subscribers:
             subscriber.queue.lift_limits()
         self.runtime.core.deliver_locally(time.monotonic())
@@ -305,7 +318,7 @@ class ServiceNode(Listener):
             subscriber.withdraw()
 
     async def close(self) -> None:
-        """Wait for peers to acknowledge published samples, then close the sessions and sockets."""
+        """Wait a limited time for peers to acknowledge published samples, then close the sessions and sockets."""
         if not self._open:
             return
         self._discovery.finished = True
@@ -319,7 +332,7 @@ class ServiceNode(Listener):
         if self.durable:
             await self.durable.close()
         core = self.runtime.core
-        if left := sum(core.undelivered(each.rid) for each in core.declarations.routing.names.resources):
+        if left := sum(core.undelivered(resource.rid) for resource in core.declarations.routing.names.resources):
             self.losses.record(left, "the node stopped before its own subscribers had taken them")
         if self.spill_manager:
             await self.spill_manager.close()

@@ -20,20 +20,26 @@ DEGRADATIONS = {
     ProblemKind.SILENT: ("PeerSilent", 300.0),
     ProblemKind.LARGE_DATAGRAMS: ("LargeDatagramsDropped", 900.0),
 }
-"""The problems that only an administrator can remedy: their reason, and the seconds for which they are shown."""
+"""The kinds of peer problems that only an administrator can fix, and that the node's status shows.
+
+Each maps to the reason code in the status, and to the number of seconds for which it is shown.
+"""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class PeerProblemReport:
-    """The latest problem of each kind. The core limits their rate."""
+    """Logs problems with peer nodes, and keeps the latest problem of each reason code for the node's status.
+
+    It needs no rate limit, because the protocol code already limits how often it reports a problem.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._shown: dict[str, tuple[float, str]] = {}
 
     def record(self, problem: PeerProblem, total: int) -> None:
-        """Log a problem, of whose kind there have been `total`."""
+        """Log a problem with a peer. `total` is the number of problems of this kind so far."""
         address, peer = address_text(problem.address), problem.peer_id.hex()
         log.warning(
             "problem with a peer",

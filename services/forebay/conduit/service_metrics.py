@@ -53,12 +53,12 @@ def _durable(node: ServiceNode) -> Iterator[Metric]:
     size = GaugeMetricFamily(f"{name}_bytes", "Payload size of its unacknowledged samples.", labels=labels)
     blocked = GaugeMetricFamily(f"{name}_blocked", "1 while a durable subscription stores no samples.", labels=labels)
     dropped = CounterMetricFamily(f"{name}_dropped", "Samples that a durable subscription dropped.", labels=labels)
-    for label, each in node.durable or ():
-        blocked.add_metric([label], bool(each.obstacle))
-        if each.log.known:
-            samples.add_metric([label], each.log.samples)
-            size.add_metric([label], each.log.nbytes)
-            dropped.add_metric([label], each.log.state.dropped)
+    for label, durable in node.durable or ():
+        blocked.add_metric([label], bool(durable.obstacle))
+        if durable.log.known:
+            samples.add_metric([label], durable.log.samples)
+            size.add_metric([label], durable.log.nbytes)
+            dropped.add_metric([label], durable.log.state.dropped)
     yield from (samples, size, blocked, dropped)
 
 

@@ -52,7 +52,11 @@ DEFAULT_PAGE_SIZE = 100
 MAX_PAGE_SIZE = 1000
 DEFAULT_CLOSE_REASON = "closed at a client's request"
 FLUSH_SHARE = 0.05
-"""Part of a stop's grace period for which subscribers' queues delay it, and part that is kept for ending streams."""
+"""The largest fraction of the shutdown grace period for which subscribers' queued samples delay the shutdown.
+
+The streams of slower subscribers stay open while the shutdown proceeds. An equal fraction, at the end of the grace
+period, is reserved for closing the gRPC streams.
+"""
 
 
 class Stream(Protocol):
@@ -71,19 +75,20 @@ class ConduitServicer(GeneratedServicer):
 
     def __init__(self) -> None:
         self.node: ServiceNode | None = None
-        """None until the service is configured."""
+        """The running node, or None until the service is configured."""
         self._ending = asyncio.Event()
         self._streams: set[Stream] = set()
 
     @property
     def has_queries(self) -> bool:
-        """Whether a client is waiting for replies, or owes some."""
+        """Whether a client is waiting for the replies to a query, or has a query to answer."""
         return any(
-            isinstance(each, QueryStream) or (isinstance(each, AnswerStream) and each.busy) for each in self._streams
+            isinstance(stream, QueryStream) or (isinstance(stream, AnswerStream) and stream.busy)
+            for stream in self._streams
         )
 
     async def finish_queries(self) -> None:
-        """Wait for the running queries, and pass no further ones to clients."""
+        """Stop passing the queries of peers to clients, and wait until the running queries have finished."""
         for stream in self._streams:
             if isinstance(stream, AnswerStream):
                 stream.refuse_queries()
@@ -96,7 +101,10 @@ class ConduitServicer(GeneratedServicer):
             stream.end()
 
     async def flush_subscribers(self, deadline: float) -> None:
-        """Wait briefly for the subscribers' streams. Those that are slower may stay open almost until `deadline`."""
+        """At shutdown, wait briefly until subscribers have been sent their queued samples.
+
+        The streams of slower subscribers may stay open almost until `deadline`.
+        """
         grace = deadline - asyncio.get_running_loop().time()
         margin = grace * FLUSH_SHARE
         # Streams go on while queries finish, and only their end shows which subscribers are behind.
@@ -106,10 +114,14 @@ class ConduitServicer(GeneratedServicer):
             stream.linger(deadline - margin)
 
     def _unflushed(self) -> list[SubscribeStream]:
-        return [each for each in self._streams if isinstance(each, SubscribeStream) and not each.is_flushed]
+        return [stream for stream in self._streams if isinstance(stream, SubscribeStream) and not stream.is_flushed]
 
     async def Attach(self, request: pb.AttachRequest, context: Context) -> AsyncIterator[pb.AttachResponse]:
-        """Attach a client; see the proto."""
+        """Open a client's session with the node, which lasts as long as this call.
+
+        The first response has the token for the client's other calls. Later responses report refused or conflicting
+        declarations.
+        """
         node, changed = self._node(), asyncio.Event()
         client = node.attachments.attach(request.program, caller_of(context).names)
         client.wake = changed.set
@@ -126,17 +138,17 @@ class ConduitServicer(GeneratedServicer):
             node.attachments.detach(client)
 
     async def DeclareResource(self, request: pb.DeclareResourceRequest, context: Context) -> pb.DeclareResourceResponse:
-        """Define a resource; see the proto."""
+        """Assign a numeric ID to a URI, and wait until the peers have accepted or refused it."""
         return await self._handler(request.client, context).resource(request)
 
     async def DeclareSelection(
         self, request: pb.DeclareSelectionRequest, context: Context
     ) -> pb.DeclareSelectionResponse:
-        """Bind an ID to a pattern."""
+        """Declare a selection: a numeric ID that stands for a URI pattern."""
         return self._handler(request.client, context).selection(request)
 
     async def DeclareBinding(self, request: pb.DeclareBindingRequest, context: Context) -> pb.DeclareBindingResponse:
-        """Declare an additional ID."""
+        """Declare an additional numeric ID for a resource or for a URI pattern."""
         return self._handler(request.client, context).binding(request)
 
     async def DeclarePublisher(
@@ -165,7 +177,7 @@ class ConduitServicer(GeneratedServicer):
     async def Publish(
         self, request_iterator: AsyncIterator[pb.PublishRequest], context: Context
     ) -> AsyncIterator[pb.PublishResponse]:
-        """Publish batches; see the proto."""
+        """Publish the batches of samples that a client streams, and stream back the outcome of each batch."""
         opening = await read_first_request(request_iterator, self._ending, stopping)
         if opening is None:
             return
@@ -225,7 +237,7 @@ class ConduitServicer(GeneratedServicer):
         return pb.DrainPublisherResponse(lost=handle.lost, discarded=handle.discarded, taken=taken)
 
     async def Subscribe(self, request: pb.SubscribeRequest, context: Context) -> AsyncIterator[pb.SubscribeResponse]:
-        """Read a subscriber; see the proto."""
+        """Stream the samples that arrive for one of the client's subscribers."""
         node, client = self._client(request.client, context)
         subscriber = node.attachments.get(client, request.subscriber, Subscriber)
         if subscriber.read:
@@ -267,7 +279,7 @@ class ConduitServicer(GeneratedServicer):
     async def Answer(
         self, request_iterator: AsyncIterator[pb.AnswerRequest], context: Context
     ) -> AsyncIterator[pb.AnswerResponse]:
-        """Answer queries of peers; see the proto."""
+        """Stream the peers' queries for a URI to the client, and pass the client's replies back to the peers."""
         opening = await read_first_request(request_iterator, self._ending, stopping)
         if opening is None:
             return
@@ -323,7 +335,10 @@ class ConduitServicer(GeneratedServicer):
                 yield known
 
     async def CloseSession(self, request: pb.CloseSessionRequest, context: Context) -> pb.CloseSessionResponse:
-        """Close the session with a peer, and stop waiting for its absent durable subscriptions."""
+        """Close the session with a peer node, identified by its peer ID or address.
+
+        This node also stops waiting for that peer's durable subscriptions to reconnect.
+        """
         node = self._node()
         reason = request.reason or DEFAULT_CLOSE_REASON
         peer_id = request.peer_id
@@ -372,7 +387,7 @@ class ConduitServicer(GeneratedServicer):
         return deleted
 
     async def Consume(self, request: pb.ConsumeRequest, context: Context) -> AsyncIterator[pb.ConsumeResponse]:
-        """Read a durable subscription; see the proto."""
+        """Stream the stored samples of a durable subscription, starting with the oldest unacknowledged one."""
         with SubscriptionHandler(self._node()).consuming(request) as stream, self._running(stream):
             responses = stream.run()
             yield await anext(responses)
@@ -381,11 +396,14 @@ class ConduitServicer(GeneratedServicer):
                 yield response
 
     async def Acknowledge(self, request: pb.AcknowledgeRequest, context: Context) -> pb.AcknowledgeResponse:
-        """Delete the samples of a durable subscription up to a position."""
+        """Delete a durable subscription's consumed samples, up to the sequence number in the request."""
         return await SubscriptionHandler(self._node()).acknowledge(request)
 
     async def _unless_ending(self, work: Awaitable[T]) -> T:
-        """Return the result of work that may wait indefinitely. Raises `UnavailableError` at shutdown."""
+        """Await `work` and return its result, unless the service shuts down first.
+
+        Raises `UnavailableError` in that case.
+        """
         working, ending = asyncio.ensure_future(work), asyncio.ensure_future(self._ending.wait())
         try:
             await asyncio.wait([working, ending], return_when=asyncio.FIRST_COMPLETED)

@@ -17,13 +17,16 @@ class ClientSettings:
     deadline: float = inf
     """Default number of seconds that samples wait for window space."""
     resources: int = 10_000
-    """Maximum resources, selections and tokens of all clients together."""
+    """The maximum number of resources, URI selections and liveliness tokens that clients may declare.
+
+    The limit applies to their total across all clients. Bindings and Answer streams count toward it too.
+    """
     publishers: int = 10_000
     """Maximum publishers of all clients together."""
     subscribers: int = 10_000
     """Maximum subscribers of all clients together."""
     queued_samples: int = 16_384
-    """Maximum unread samples per subscriber."""
+    """Maximum unread samples per subscriber. A queue with the default settings may exceed it in a burst."""
     queued_bytes: int = 64 << 20
     """Size of a subscriber's unread samples at which its queue is full."""
     spill_buffer_bytes: int = 16 << 20

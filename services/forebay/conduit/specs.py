@@ -34,7 +34,10 @@ if TYPE_CHECKING:
     from forebay.api.v1alpha1.conduits import Extras as ExtrasSpec
 
 DERIVED_ID_BYTES = 15
-"""Length of the part of a peer ID that is derived from the UID. One more byte holds the pod ordinal."""
+"""Number of bytes in a node's peer ID that are a hash of the ConduitNode's Kubernetes UID.
+
+One more byte follows, with the pod's ordinal.
+"""
 ANY = "::"
 """The dual-stack wildcard address."""
 
@@ -51,15 +54,17 @@ def node_settings(spec: ConduitNodeSpec, peer_id: bytes, keys: Mapping[int, byte
     """Build the core settings. Raises `FieldError`."""
     bits = LONG_NUMBER_BITS if spec.numbers is SequenceNumberWidth.LONG else DEFAULT_NUMBER_BITS
     multicast = spec.listeners.multicast
-    conduits = tuple(conduit_settings(each, bits, f"spec.conduits[{at}]") for at, each in enumerate(spec.conduits))
+    conduits = tuple(
+        conduit_settings(spec_entry, bits, f"spec.conduits[{at}]") for at, spec_entry in enumerate(spec.conduits)
+    )
     try:
         return NodeSettings(
             session=_session_settings(spec, peer_id),
             multicast=conduits,
             unicast=conduit_settings(spec.unicast, bits, "spec.unicast"),
             unicast_by_peer={
-                bytes.fromhex(each.peer_id): conduit_settings(each, bits, f"spec.unicastByPeer[{at}]")
-                for at, each in enumerate(spec.unicast_by_peer)
+                bytes.fromhex(entry.peer_id): conduit_settings(entry, bits, f"spec.unicastByPeer[{at}]")
+                for at, entry in enumerate(spec.unicast_by_peer)
             },
             authentication=_authentication(spec, keys),
             reassembly_bytes=spec.extras.fragments.buffer,
@@ -128,7 +133,7 @@ def transport_settings(spec: ConduitNodeSpec, address: str, others: Sequence[str
         streams=Endpoint("tcp", tcp.address or address, tcp.port) if tcp else None,
         max_streams=spec.limits.peers,
         socket_bytes=spec.limits.socket_buffer,
-        peers=tuple(parse_endpoint(each, "spec.peers") for each in dict.fromkeys([*others, *spec.peers])),
+        peers=tuple(parse_endpoint(peer, "spec.peers") for peer in dict.fromkeys([*others, *spec.peers])),
         resolve_interval=spec.scouting.resolve_interval.total_seconds(),
     )
 

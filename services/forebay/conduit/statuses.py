@@ -98,7 +98,7 @@ def peer_status(node: ServiceNode, peer: Peer) -> pb.PeerStatus:
 
 
 def connected_event(peer: Peer) -> pb.PeerEvent:
-    """Build a CONNECTED event for a session that predates the watch."""
+    """Build a CONNECTED event for a peer that was already connected when a client called WatchPeers."""
     event = pb.PeerEvent(change=pb.PEER_CHANGE_CONNECTED, peer_id=peer.peer_id, address=address_text(peer.address))
     since = time.time() - (time.monotonic() - peer.established_at)
     event.time.FromMilliseconds(round(since * 1000))
@@ -120,13 +120,13 @@ def peer_event(event: PeerEvent) -> pb.PeerEvent:
 
 
 def declaration_event(event: DeclarationEvent, own: bytes) -> pb.DeclarationEvent:
-    """Convert a declaration event. `own` is this node's peer ID."""
+    """Convert an event about a declaration to its protobuf message. `own` is this node's peer ID."""
     declaration = pb.Declaration(peer_id=event.peer_id or own, kind=KINDS[event.kind], rid=event.rid, uri=event.uri)
     return pb.DeclarationEvent(change=CHANGES[event.change], declaration=declaration, reason=event.reason)
 
 
 def declaration(known: KnownDeclaration, own: bytes) -> pb.Declaration:
-    """Convert a declaration. `own` is this node's peer ID."""
+    """Convert a declaration, such as a subscriber, to its protobuf message. `own` is this node's peer ID."""
     mode = cast("pb.SubscriptionMode", known.mode)
     return pb.Declaration(peer_id=known.peer_id or own, kind=KINDS[known.kind], rid=known.rid, uri=known.uri, mode=mode)
 
@@ -147,7 +147,7 @@ def paginate(found: Iterable[KnownDeclaration], after: str, count: int) -> tuple
     """
     if after:
         cursor = decode_page_token(after)
-        found = (each for each in found if sort_key(each) > cursor)
+        found = (known for known in found if sort_key(known) > cursor)
     page = nsmallest(count + 1, found, sort_key)
     return page[:count], (encode_page_token(page[count - 1]) if len(page) > count else "")
 

@@ -25,7 +25,7 @@ OVERFLOW_VALUES = {policy: value for value, policy in OVERFLOWS.items()}
 
 
 class SubscriptionHandler:
-    """The constructor and all methods raise `ServiceError`."""
+    """Handles the requests for a node's durable subscriptions. The constructor and all methods raise `ServiceError`."""
 
     def __init__(self, node: ServiceNode) -> None:
         if node.durable is None:
@@ -38,7 +38,7 @@ class SubscriptionHandler:
         self._replicas = node.replicas
 
     async def create(self, request: pb.CreateSubscriptionRequest) -> pb.CreateSubscriptionResponse:
-        """Create a subscription or change its limits, and wait until that is stored."""
+        """Create a durable subscription or change its limits, and wait until its settings are stored in Redis."""
         _validate(request)
         with translate_errors("uri"):
             state = _configured(_defaults(request), request)
@@ -55,7 +55,7 @@ class SubscriptionHandler:
     def list(self) -> pb.ListSubscriptionsResponse:
         """Return all subscriptions."""
         self._durable.check_recovered()
-        statuses = [_status(name, each) for name, each in self._durable]
+        statuses = [_status(name, subscription) for name, subscription in self._durable]
         return pb.ListSubscriptionsResponse(subscriptions=statuses, replicas=self._replicas)
 
     async def delete(self, request: pb.DeleteSubscriptionRequest) -> pb.DeleteSubscriptionResponse:
@@ -80,7 +80,7 @@ class SubscriptionHandler:
             subscription.consumed = False
 
     async def acknowledge(self, request: pb.AcknowledgeRequest) -> pb.AcknowledgeResponse:
-        """Delete a subscription's samples up to a position."""
+        """Delete a durable subscription's consumed samples, up to the sequence number in the request."""
         subscription = self._find(request.name)
         if request.incarnation != (current := subscription.identity.incarnation):
             raise FailedPreconditionError(
@@ -111,14 +111,17 @@ def _validate(request: pb.CreateSubscriptionRequest) -> None:
 
 
 def _defaults(request: pb.CreateSubscriptionRequest) -> SubscriptionState:
-    """Return the state of a new subscription. If a request sets only the limit in Redis, that is the only limit."""
+    """Return the default limits for a new durable subscription.
+
+    If the request sets only `max_stored_bytes`, the default limits on samples and payload bytes are turned off.
+    """
     if request.max_stored_bytes and not (request.max_samples or request.max_bytes):
         return SubscriptionState(max_samples=0, max_bytes=0)
     return SubscriptionState()
 
 
 def _configured(state: SubscriptionState, request: pb.CreateSubscriptionRequest) -> SubscriptionState:
-    """Apply the fields that a request sets to a state, and return it."""
+    """Copy the limits and the overflow policy that `request` sets into `state`, and return `state`."""
     state.max_samples = request.max_samples or state.max_samples
     state.max_bytes = request.max_bytes or state.max_bytes
     state.max_stored_bytes = request.max_stored_bytes or state.max_stored_bytes

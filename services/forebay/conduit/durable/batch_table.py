@@ -1,10 +1,12 @@
-"""Presents the rows of a subscription as batches, whether they are packed or not, and tracks their memory.
+"""Reads a durable subscription's Redis rows as batches of samples, and tracks their memory use.
 
-A job may replace consecutive batches with a block between any two commands, except during a load:
+A compaction job may compress consecutive batches into a single row, called a block. This can happen between any two
+Redis commands, except while the subscription is being loaded. The code allows for three effects:
 
-- A listing may continue with a block whose first batches it has already returned. They are left out.
-- A listed batch may have no value any more. The reader lists it again.
-- A batch to be deleted may have moved to a block, which is then deleted once all of its batches are obsolete.
+- While listing batches, it may reach a new block that contains batches it has already listed. It skips those batches.
+- The row of a listed batch may be gone when it is read. The reader must then list the batches again.
+- A batch that is to be deleted may have moved into a block. The block is deleted only when all its batches are
+  obsolete.
 """
 
 from __future__ import annotations
@@ -24,24 +26,41 @@ if TYPE_CHECKING:
     from forebay.spill.batch_rows import BlockKey
 
 PAGE = 512
-"""Number of keys read at a time."""
+"""Number of row keys to fetch from Redis in one request when listing a table's rows."""
 
 
 class BatchTable:
-    """One task changes the table, and any may read it. All coroutines raise `SpillError`."""
+    """Reads and writes the batches of samples that one durable subscription has stored in Redis.
+
+    A compaction job may compress several batches into one Redis row. This class still presents them as separate
+    batches. Only one asyncio task may change the table, but any task may read it. All coroutines can raise
+    `SpillError`.
+    """
 
     def __init__(self, table: Timetable, cache: BlockCache) -> None:
         self._table = table
         self._cache = cache
         self._cache_owner = object()
-        """Replaced by each `scan`, because Redis may have other contents then."""
+        """A unique object that marks this table's entries in the shared cache of unpacked sample blocks.
+
+        Each `scan` creates a new one, so that older cache entries are no longer found. Redis may have changed since
+        they were cached.
+        """
         self._unpacked = self._packed = self._saved = 0
-        """Memory that batches take, that blocks take, and that blocks save, without what `packing` counts."""
+        """The Redis memory, in bytes, used by uncompressed batches of samples.
+
+        `_packed` is the memory used by compressed blocks of batches, and `_saved` is the memory that compression has
+        saved. All three leave out the changes that the table's `packing` counters record for compaction jobs, so those
+        counters must be applied to get the current totals.
+        """
         self._examined = 0
         self._incompressible = 0
-        """Memory of the batches up to the position `_examined`, which no job will pack."""
+        """Bytes of the stored sample batches that a compaction job has examined and could not shrink."""
         self._folded = 0
-        """Number of rows that the blocks had saved at the last `scan`."""
+        """The number of Redis rows that compaction had eliminated at the time of the last `scan`.
+
+        Merging n batches of samples into one compressed row eliminates n - 1 rows.
+        """
 
     @property
     def memory(self) -> int:
@@ -51,7 +70,7 @@ class BatchTable:
 
     @property
     def packing_state(self) -> PackingState:
-        """The memory that a job could pack, and that jobs have saved."""
+        """Estimate how many bytes in Redis can still be compressed, and how many compression has saved."""
         packing = self._table.packing
         packable = self._unpacked - packing.replaced - self._incompressible
         saved = self._saved + packing.replaced - packing.added
@@ -59,16 +78,20 @@ class BatchTable:
 
     @property
     def has_blocks(self) -> bool:
-        """Whether any batch is known to be packed."""
+        """Whether a compaction job is known to have packed any stored sample batches into a single row."""
         return self._packed + self._table.packing.added > 0
 
     @property
     def missing(self) -> int:
-        """Number of batches that had been deleted from outside. Valid directly after `scan`."""
+        """Number of batches that something other than this node has deleted from Redis. Valid directly after `scan`."""
         return self._table.missing + max(0, self._table.packing.folded - self._folded)
 
     async def scan(self) -> AsyncIterator[BatchKey]:
-        """Yield all rows, and measure them. Call it after the timetable was loaded, and `allow_packing` afterwards."""
+        """Yield the key of each of the subscription's batch rows in Redis, and recompute their memory use.
+
+        Call this after the Redis table has been loaded. Then call `allow_packing`, so that compaction jobs may compress
+        the rows again.
+        """
         unpacked = packed = saved = folded = 0
         async for row in self._rows(UNORDERED):
             if row.block:
@@ -87,11 +110,17 @@ class BatchTable:
         self._cache_owner = object()
 
     async def allow_packing(self) -> None:
-        """Let jobs pack the table until its lease ends."""
+        """Allow compaction jobs to compress this table's sample batches into larger blocks.
+
+        The permission lasts while this node holds the lease that makes it the table's only writer.
+        """
         await self._table.allow_packing(self._folded)
 
     async def count_incompressible(self) -> None:
-        """Stop counting the batches that a job could not shrink as packable."""
+        """Update the total size of the stored batches that a compaction job tried and failed to compress.
+
+        These batches are left out of the estimate of how much data can still be compressed.
+        """
         examined = self._table.packing.examined
         if examined > self._examined:
             sizes = [row.memory async for row in self._rows(self._examined, examined) if not row.block]
@@ -99,7 +128,10 @@ class BatchTable:
             self._examined = examined
 
     async def keys(self, after: int, last: int | None = None) -> AsyncIterator[BatchKey]:
-        """Yield the keys of the batches that end after one position, up to another."""
+        """Yield the keys of the stored sample batches in a range of sequence numbers.
+
+        A batch is included if the number of its last sample is above `after` and at most `last`.
+        """
         # A block that ends after `last` may begin before it.
         async for row in self._rows(after):
             for key in await self.expand(row) if row.block else (row,):
@@ -110,14 +142,18 @@ class BatchTable:
                     yield key
 
     async def expand(self, row: BatchKey) -> list[BatchKey]:
-        """Return the batches of a row. An unreadable block is one batch, so that it can still be dropped."""
+        """Return the keys of the sample batches that one Redis row contains.
+
+        A row holds either one batch, or a block of several batches that a compaction job has compressed together. An
+        unreadable block counts as one batch, so that it can be dropped.
+        """
         try:
             return list(await self._block(row.block) or [row]) if row.block else [row]
         except SpillAnswerError:
             return [row]
 
     async def values(self, keys: Sequence[BatchKey]) -> list[bytes | None]:
-        """Return the values of batches: None for one that was deleted or packed meanwhile."""
+        """Return the stored data of each batch, or None for a batch that has been deleted or packed in the meantime."""
         values: list[bytes | None] = []
         for block, group in groupby(keys, lambda key: key.block):
             if block:
@@ -127,12 +163,19 @@ class BatchTable:
         return values
 
     async def append(self, batches: Sequence[tuple[BatchKey, bytes]], others: Sequence[Row]) -> None:
-        """Store new batches, together with other rows."""
+        """Store new sample batches in Redis.
+
+        The same write also stores the rows `others`, which hold data other than samples.
+        """
         await self._table.change([*others, *_as_rows(batches)], ())
         self._unpacked += sum(key.memory for key, _ in batches)
 
     async def delete(self, keys: Sequence[BatchKey]) -> None:
-        """Delete the oldest batches. A block stays until its last batch is deleted."""
+        """Delete the oldest sample batches from Redis.
+
+        A compaction job may have compressed several batches into one row. Such a row stays until its last batch is
+        deleted.
+        """
         rows = _whole_rows(keys)
         has_blocks = False
         while rows:
@@ -144,11 +187,14 @@ class BatchTable:
             has_blocks = has_blocks or any(row.block for row in rows)
             rows = [row async for row in self._rows(UNORDERED, keys[-1].last)] if absent else []
         if has_blocks:
-            # They may be newer than the counts in `packing`.
+            # The deleted blocks may be newer than the counts in `packing`.
             await self._table.verify()
 
     async def exchange(self, oldest: Sequence[BatchKey], batches: Sequence[tuple[BatchKey, bytes]], state: Row) -> bool:
-        """Atomically replace the oldest batches with new ones. If a job has packed one of them, only return False."""
+        """Atomically replace the oldest stored batches of samples with new ones, and return True.
+
+        If a compaction job has packed one of the old batches into a block, change nothing and return False.
+        """
         rows = _whole_rows(oldest)
         if not await self._table.exchange([row.encode() for row in rows], [state, *_as_rows(batches)]):
             return False
@@ -181,7 +227,10 @@ class BatchTable:
         return batches
 
     async def _rows(self, after: int, last: int | None = None) -> AsyncIterator[BatchKey]:
-        """Yield the rows that end after one position, up to another."""
+        """Yield the keys of the Redis rows in a range of sample sequence numbers.
+
+        A row is included if the number of its last sample is above `after` and at most `last`.
+        """
         after = max(after, UNORDERED)
         while True:
             page = await self._table.keys(after + 1, last, PAGE)
@@ -198,5 +247,9 @@ def _as_rows(batches: Sequence[tuple[BatchKey, bytes]]) -> list[Row]:
 
 
 def _whole_rows(oldest: Sequence[BatchKey]) -> list[BatchKey]:
-    """Return the batches with which a row ends."""
+    """Given the oldest sample batches, return the ones whose removal deletes a whole Redis row.
+
+    An ordinary batch has a row of its own. If a compaction job has compressed several batches into one row, only the
+    last of them deletes that row.
+    """
     return [key for key in oldest if key.block is None or key.last == key.block.last]

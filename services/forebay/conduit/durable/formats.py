@@ -1,17 +1,19 @@
-"""The stored formats of durable subscriptions and retained samples, version 1.
+"""Version 1 of the formats in which durable subscriptions and retained samples are stored in Redis.
 
-Each subscription is one timetable, and the retained samples of a node are another:
+The data is in Redis tables (`Timetable`), whose rows have a key, a sort key and a value. Each subscription has its own
+table. The samples that a node retains for late subscribers share one further table.
 
-| Owner                                     | Row key                | Time  | Value                                  |
-|-------------------------------------------|------------------------|-------|----------------------------------------|
-| `NODE:subscription:NAME:INCARNATION:URI`  | `state`                | 1     | `SubscriptionState` as JSON            |
-|                                           | `LAST:SAMPLES:BYTES`   | LAST  | a version byte and a `Delivery` proto  |
-| `NODE:retained`                           | the resource's URI     | 1     | the same                               |
+| Table name                               | Row key              | Sort key | Value                                 |
+|------------------------------------------|----------------------|----------|---------------------------------------|
+| `NODE:subscription:NAME:INCARNATION:URI` | `state`              | 1        | `SubscriptionState` as JSON           |
+|                                          | `LAST:SAMPLES:BYTES` | LAST     | a version byte and a `Delivery` proto |
+| `NODE:retained`                          | the resource's URI   | 1        | a version byte and a `Delivery` proto |
 
-LAST is the position of a batch's last sample. The positions within a batch are consecutive. A job may pack batches
-into blocks; see `forebay.spill.batch_rows`.
+A `LAST:SAMPLES:BYTES` row contains a batch of consecutively numbered samples, and LAST is the sequence number of its
+last sample. A compaction job may compress several batches into one row; see `forebay.spill.batch_rows`.
 
-The state has version "1.1" while the subscription has blocks or `max_stored_bytes`, so that earlier releases refuse it.
+Earlier releases support neither compressed rows nor the limit `max_stored_bytes`. While a subscription uses either, its
+state is marked as version "1.1", which makes those releases refuse it.
 """
 
 from __future__ import annotations
@@ -41,44 +43,51 @@ class Overflow(StrEnum):
 
 
 class SubscriptionId(NamedTuple):
-    """The immutable part of a subscription. As the owner's name, it can be read without holding the lease."""
+    """Identifies a durable subscription by its name, incarnation and URI.
+
+    These fields are encoded in the name of the subscription's Redis table. A node can therefore read them without first
+    acquiring the lease on that table.
+    """
 
     name: str
     incarnation: str
     uri: str
 
     def owner(self, node: str) -> str:
-        """Return the name of the subscription's timetable."""
+        """Return the name of the Redis table in which the node `node` stores this durable subscription."""
         return ":".join((node, SUBSCRIPTION, *self))
 
     @classmethod
     def parse(cls, node: str, owner: str) -> SubscriptionId | None:
-        """Return the subscription that an owner stands for, or None if it is not a subscription of this node."""
+        """Parse the name of a Redis table. Return None if the table is not a durable subscription of this node."""
         parts = owner.split(":")
         return cls(*parts[2:]) if len(parts) == 5 and parts[:2] == [node, SUBSCRIPTION] else None
 
 
 def retained_owner(node: str) -> str:
-    """Return the name of the timetable with a node's retained samples."""
+    """Return the name of the Redis table that stores a node's retained samples."""
     return f"{node}:retained"
 
 
 @dataclass
 class SubscriptionState:
-    """The mutable part of a subscription. A limit of 0 does not apply."""
+    """The limits, overflow policy and progress of a durable subscription. A limit of 0 means no limit."""
 
     max_samples: int = 100_000
     max_bytes: int = 32 << 20
     overflow: Overflow = Overflow.BLOCK
     acknowledged: int = 0
-    """Position up to which samples are acknowledged or dropped."""
+    """The position (sequence number) up to which all samples have been acknowledged or dropped."""
     reserved: int = 0
-    """No position above this has been assigned."""
+    """An upper bound on the sequence numbers that the subscription has given to samples so far.
+
+    After a restart, new samples are numbered above this bound, so that no number is used twice.
+    """
     dropped: int = 0
     max_stored_bytes: int = 0
 
     def encode(self, *, has_blocks: bool = False) -> bytes:
-        """Return the row's value."""
+        """Serialize the state for its Redis row."""
         fields = {"version": EXTENDED_VERSION, **vars(self)}
         if not (has_blocks or self.max_stored_bytes):
             fields["version"] = VERSION

@@ -41,14 +41,14 @@ if TYPE_CHECKING:
 
 INCARNATION_BYTES = 8
 REDECLARE_DELAY = 5.0
-"""Seconds after which a subscriber that was refused is declared again."""
+"""Seconds that a durable subscription waits before it subscribes again after being refused."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 @dataclass
 class _Running:
-    """A subscription, its task and its subscriber in the core."""
+    """A running durable subscription, with its task and its subscriber in the protocol core."""
 
     subscription: DurableSubscription
     task: asyncio.Task[None]
@@ -57,12 +57,12 @@ class _Running:
 
 
 class DurableManager:
-    """Call `start` once, and `close` at shutdown."""
+    """Owns a node's durable subscriptions and retained samples in Redis. Call `start` once, and `close` at shutdown."""
 
     def __init__(
         self, spill: Spill, node: str, runtime: NodeRuntime, losses: LossReport, clock: Clock, tasks: Supervisor
     ) -> None:
-        """`node` identifies the node across restarts."""
+        """Create the manager. `node` is a name that identifies the node across restarts."""
         self.retained_writer: RetainedWriter | None = None
         self._spill = spill
         self._node = node
@@ -84,11 +84,14 @@ class DurableManager:
 
     @property
     def retained_problem(self) -> str:
-        """The reason that retained samples are not being stored, or ""."""
+        """Why the samples kept for late subscribers are not being stored in Redis, or "" if they are."""
         return self.retained_writer.problem if self.retained_writer else self._unreadable
 
     def start(self, recovered: Recovered | None, on_restored: Callable[[], None]) -> None:
-        """Resume from what was found in Redis. If that is None, keep looking in the background."""
+        """Resume the durable subscriptions that were found in Redis at startup, which `recovered` lists.
+
+        If `recovered` is None, Redis could not be read. A background task then keeps trying to read them.
+        """
 
         async def keep_looking() -> None:
             while True:
@@ -147,10 +150,14 @@ class DurableManager:
         return subscription
 
     async def stored(self, rid: int) -> None:
-        """Wait until the local samples of a resource are in Redis, if it is persistent or has durable subscriptions."""
+        """Wait until Redis has the samples that were published on this node to the resource `rid`.
+
+        This applies only if the resource is persistent, or has a durable subscription on this node. If Redis fails,
+        only the subscriptions that may not drop samples keep the call waiting.
+        """
         core = self._runtime.core
-        handlers = (each.handler for each in core.declarations.own.targets(rid).own)
-        subscriptions = [each for each in handlers if isinstance(each, DurableSubscription)]
+        handlers = (target.handler for target in core.declarations.own.targets(rid).own)
+        subscriptions = [handler for handler in handlers if isinstance(handler, DurableSubscription)]
         if subscriptions:
             await until_clear(lambda: core.local_obstacle(rid), Waiters())
         for subscription in subscriptions:
@@ -159,7 +166,10 @@ class DurableManager:
             await self.retained_writer.written()
 
     def refused(self, event: DeclarationEvent) -> None:
-        """Handle the refusal of a local declaration, which may be that of a subscription."""
+        """React to a peer refusing one of this node's declarations, such as a subscriber.
+
+        Each durable subscription to the refused URI tries to subscribe again after a delay.
+        """
         for running in self._running.values():
             if running.subscription.identity.uri == event.uri:
                 self._declare_later(running, event.reason)
@@ -170,7 +180,7 @@ class DurableManager:
             running.subscription.closed = True
             if running.retry:
                 running.retry.cancel()
-        tasks = [*self._other_tasks, *(each.task for each in self._running.values())]
+        tasks = [*self._other_tasks, *(item.task for item in self._running.values())]
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
@@ -245,7 +255,7 @@ class DurableManager:
             self._runtime.participant.forget_subscriber(running.subscriber, time.monotonic())
 
     def _writers(self) -> list[TableWriter]:
-        subscriptions = [each.subscription for each in self._running.values()]
+        subscriptions = [running.subscription for running in self._running.values()]
         return [*subscriptions, self.retained_writer] if self.retained_writer else [*subscriptions]
 
     def _check_leases(self) -> None:

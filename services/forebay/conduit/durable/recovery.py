@@ -1,4 +1,7 @@
-"""Finds what earlier processes of a node have stored, also under other UIDs of its resource."""
+"""Finds the durable subscriptions and retained samples that a node stored in Redis before a restart.
+
+The search includes data that was stored while the node's ConduitNode resource had a different Kubernetes UID.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,11 @@ if TYPE_CHECKING:
 
 
 class Recovered(NamedTuple):
-    """A node's stored data. Each part stays with the client under whose UID it was found."""
+    """The durable subscriptions and retained samples that a node stored in Redis before it restarted.
+
+    The data may be stored under different Kubernetes UIDs of the node's resource. Each item therefore comes with the
+    Redis client (`Spill`) that can access it.
+    """
 
     subscriptions: list[tuple[Spill, SubscriptionId]]
     retained_in: Spill
@@ -23,7 +30,10 @@ class Recovered(NamedTuple):
 
 
 async def recover(spill: Spill, node: str) -> Recovered:
-    """Read a node's data without waiting for the leases of a process that was killed. Raises `SpillError`."""
+    """Find a node's durable subscriptions in Redis, and read the samples kept for late subscribers.
+
+    This takes no lease, so it need not wait for the leases of a killed process to expire. Raises `SpillError`.
+    """
     subscriptions: list[tuple[Spill, SubscriptionId]] = []
     retained_in = None
     await spill.ready()

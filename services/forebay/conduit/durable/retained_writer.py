@@ -20,13 +20,16 @@ BATCH_BYTES = 4 << 20
 
 
 class RetainedWriter(TableWriter):
-    """Memory has all retained samples, so whatever Redis loses while the node runs is written again."""
+    """Writes a node's retained samples, which are kept for late subscribers, to Redis.
+
+    The samples also stay in memory, so whatever Redis loses while the node runs is written again.
+    """
 
     def __init__(self, table: Timetable, retained: RetainedSamples, clock: Clock) -> None:
         super().__init__(table, clock)
         self._retained = retained
         self._dirty: dict[str, int] = {}
-        """The URIs to write or delete, each with the number of its last change."""
+        """The URIs whose retained samples must be written or deleted, each with a change counter."""
         table.value_bytes = lambda _: retained.nbytes
         retained.on_change = self._mark
         for uri in retained.histories:

@@ -1,12 +1,16 @@
-"""A durable subscription: takes samples from the node, stores them, and deletes them when they are acknowledged.
+"""A durable subscription, which stores incoming samples in Redis until a consumer acknowledges them.
 
-- The acknowledgement of a sample is withheld until Redis has it, so that its publisher learns of a loss in a crash.
-- With `block`, samples are refused while the subscription is full or Redis is unusable. Their senders keep them.
-- With `drop-oldest`, an outage of Redis must not delay senders. Samples are then acknowledged from memory, and dropped
-  once the buffer is full. A planned failover is no outage: senders wait for it.
-- If Redis only lacks memory, the samples that overflow that buffer replace the oldest stored ones instead.
-- A refused unreliable sample is counted as dropped, because no sender keeps it.
-- A consumer's acknowledgement is applied even while Redis is full, because it frees memory.
+- A sample is normally acknowledged to its sender only after Redis has stored it. If the node crashes earlier, the
+  publisher therefore learns that the sample was lost.
+- With the overflow policy `block`, the subscription refuses samples while it is full or Redis is unusable. The senders
+  keep the refused samples.
+- With the policy `drop-oldest`, a Redis outage must not delay senders. During an outage, samples are acknowledged while
+  they are only in the memory buffer, and samples are dropped when that buffer is full. A planned Redis failover does
+  not count as an outage, so senders wait until it is over.
+- With `drop-oldest`, if Redis is reachable but out of memory, the samples that overflow the buffer replace the oldest
+  stored samples.
+- A refused sample that was sent unreliably counts as dropped, because its sender does not keep it.
+- Samples that the consumer has acknowledged are deleted even while Redis is full, because that frees memory.
 """
 
 from __future__ import annotations
@@ -41,18 +45,28 @@ if TYPE_CHECKING:
 
 BATCH = 256
 BATCH_BYTES = 64 << 10
-"""Samples and payload bytes up to which consecutive deliveries are merged into one stored batch."""
+"""Maximum payload bytes of one stored batch. A single sample may exceed it.
+
+Consecutive deliveries are merged up to this size and `BATCH` samples.
+"""
 BUFFER_SAMPLES = 16_384
 BUFFER_BYTES = 4 << 20
-"""Samples and payload bytes that may wait in memory for the next write."""
+"""Maximum payload bytes that wait in memory for the next write. `BUFFER_SAMPLES` limits their number."""
 OVERFLOW_BUFFERS = 2
-"""Multiple of those limits that may wait while the oldest samples in a full Redis are being replaced."""
+"""The factor by which a subscription's in-memory write buffer may exceed its normal size limits.
+
+The larger limits apply while Redis is out of memory and the subscription drops its oldest stored samples to make room.
+"""
 URGENT_BUFFERS = 1.5
-"""Multiple from which that happens at once. A smaller overflow waits for the next attempt, which batches it."""
+"""The fill level at which the write buffer is written out at once although Redis is out of memory.
+
+The level is a multiple of the buffer's normal limits. The write makes room by dropping the oldest stored samples. Below
+this level, new samples wait for the next regular write attempt, so that many are written together.
+"""
 
 
 class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
-    """It is also the handler of its subscriber in the core."""
+    """Receives samples from the protocol core as a subscriber's handler, and stores them in Redis for a consumer."""
 
     def __init__(
         self,
@@ -65,41 +79,57 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
         clock: Clock,
         cache: BlockCache,
     ) -> None:
-        """`state` is None for an existing subscription."""
+        """Create a durable subscription.
+
+        `state` has the limits of a new one, and is None if the subscription is to be loaded from Redis.
+        """
         super().__init__(spill.timetable(identity.owner(node)), clock)
         self.identity = identity
         self.log = SubscriptionLog(self._table, state, cache)
         self._table.on_packed = self.wake
         self.consumed = False
-        """Whether a Consume stream is reading it."""
+        """Whether a Consume stream is reading the subscription."""
         self.deleted = False
         self.closed = False
-        """Whether the node is shutting down, so that further samples could not be stored."""
+        """Whether the subscription has stopped accepting samples.
+
+        It stops when the node shuts down, because new samples could no longer be stored.
+        """
         self.refusal = ""
-        """The reason that its subscriber is not declared, or ""."""
+        """Why the subscription could not register as a subscriber with the node or its peers, or ""."""
         self._spill = spill
         self._runtime = runtime
         self._losses = losses
         self._buffer: list[Delivery] = []
         self._buffered = self._buffered_bytes = self._buffered_deliveries = 0
-        """Samples, payload bytes and deliveries that are not stored yet, including those being written."""
+        """Counters of the samples, payload bytes and batches of samples that are not in Redis yet.
+
+        They include the data of a write in progress.
+        """
         self._holds = [Hold()]
-        """Withhold the acknowledgements of the samples that are not stored yet. The last is for those in the buffer."""
+        """Handles that postpone the acknowledgement of received samples until Redis has stored them.
+
+        Each handle covers a group of samples, and releasing it lets the node acknowledge them to their senders. The
+        last handle covers the samples that are still in the in-memory write buffer.
+        """
         self._acknowledged = 0
         self._is_out_of_memory = False
-        """Whether that is why the last write failed."""
+        """Whether the last write failed because Redis had no free memory."""
         self._has_overflowed = False
         self._urgent = asyncio.Event()
         self.wake()
 
     @property
     def full(self) -> bool:
-        """Whether it refuses samples because it has reached a limit."""
+        """Whether the subscription refuses samples because it has reached a limit."""
         return self.log.state.overflow is Overflow.BLOCK and self._capacity <= 0
 
     @property
     def fullest_limit(self) -> tuple[int, str]:
-        """The used percentage and the name of the limit that will block publishers first; 0 if none will."""
+        """Return the percentage used and the name of the subscription's most nearly exhausted limit.
+
+        The result is `(0, "")` if the subscription has no limit that blocks publishers.
+        """
         log, state = self.log, self.log.state
         if state.overflow is not Overflow.BLOCK:
             return 0, ""
@@ -112,7 +142,7 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
 
     @property
     def obstacle(self) -> str:
-        """The reason that it stores no samples at present, or ""."""
+        """Why the subscription currently stores no samples, or an empty string."""
         if self.refusal:
             return f"its subscriber was refused: {self.refusal}"
         if problem := self._spill.problem or self.problem:
@@ -122,7 +152,10 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
         return "it is full" if self.full else ""
 
     def __call__(self, delivery: Delivery) -> int:
-        """Take samples and return how many. The senders keep the rest."""
+        """Take as many samples as possible from the start of an incoming batch, and return their number.
+
+        The senders keep the remaining samples, to offer them again later.
+        """
         if self.closed:
             return 0
         usable = self._is_usable
@@ -144,7 +177,10 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
         return len(delivery.payloads)
 
     def capacity(self, payloads: list[bytes]) -> int:
-        """Return how many of the samples it would take or drop."""
+        """Return how many of these samples the subscription would take from their sender now.
+
+        If the subscription drops the samples that it has no room for, those count as taken too.
+        """
         if self.closed:
             return 0
         return len(payloads) if self._drops_overflow else min(len(payloads), self._free_samples)
@@ -178,13 +214,16 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
         return int(buffers * BUFFER_SAMPLES) - self._buffered if self._buffered_bytes < buffers * BUFFER_BYTES else 0
 
     def record_missed(self, count: int) -> None:
-        """Count unreliable samples that it has refused, which no sender keeps."""
+        """Record that the subscription refused `count` samples that were sent unreliably.
+
+        Their senders do not retransmit them, so they are counted as dropped.
+        """
         self.log.state.dropped += count
         self._report(count, f"they were unreliable and {self.obstacle or 'it could not take them'}")
         self.wake()
 
     async def acknowledge(self, position: int) -> None:
-        """Delete the samples up to a position. Raises `ServiceError`."""
+        """Delete the consumed samples, up to and including the sequence number `position`. Raises `ServiceError`."""
         await self.ready()
         if position > self.log.end:
             raise invalid_field(
@@ -196,7 +235,10 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
             await self._acknowledge_now()
 
     async def _acknowledge_now(self) -> None:
-        """Acknowledge between the attempts to store new samples in a full Redis, which this gives room."""
+        """Delete the samples that the consumer has acknowledged, even while writes of new samples fail.
+
+        This frees memory in a full Redis.
+        """
         async with self._lock:
             if self.deleted or not self.loaded:
                 raise self._unavailable()
@@ -215,7 +257,8 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
         if not self._replaces_oldest:
             await self.log.acknowledge(self._acknowledged)
             return
-        # The newest samples are in memory. If a neighbor took the room, the consumer could not get them.
+        # The newest samples are only in memory. If another user of Redis took the freed space, the consumer could not
+        # get them.
         self._hand_over_buffer()
         await self.log.acknowledge(self._acknowledged, refill=True)
         self._count_buffered()
@@ -229,18 +272,27 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
             await self.changed.wait()
 
     async def stored(self) -> None:
-        """Wait until the samples taken so far are in Redis. If it may drop samples, do not wait for Redis to return."""
+        """Wait until the samples accepted so far are in Redis.
+
+        A subscription that may drop samples does not wait for an unavailable Redis to return.
+        """
         while not await self.written() and self._waits_for_redis and not self.deleted:
             await self.changed.wait()
 
     async def save(self) -> None:
-        """Store a changed state. Raises `UnavailableError`, `NotFoundError`."""
+        """Wait until the subscription's changed state, such as its limits, is stored in Redis.
+
+        Raises `UnavailableError`, `NotFoundError`.
+        """
         self.wake()
         if not await self.written():
             raise self._unavailable()
 
     async def delete(self, stop: Callable[[], None]) -> None:
-        """Delete everything that is stored, then call `stop`, which must cancel `run`. Raises `SpillError`."""
+        """Delete the subscription and its samples from Redis, and then call `stop`.
+
+        `stop` must cancel the subscription's background task, `run`. Raises `SpillError`.
+        """
         async with self._lock:
             if self.deleted:
                 return
@@ -253,7 +305,11 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
         self.changed.wake()
 
     async def close(self) -> None:
-        """See `TableWriter`. The state's version must show whether a job has just packed the subscription."""
+        """Write the subscription's remaining changes to Redis, and release the lease on its Redis table.
+
+        It first checks whether a compaction job has just compressed any of the samples. If so, the subscription's state
+        must be saved with a newer format version, so that earlier releases refuse to open it.
+        """
         if self.loaded:
             with suppress(SpillError):
                 await self._table.verify()
@@ -324,7 +380,11 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
             await self.log.save()
 
     async def _replace_oldest(self) -> None:
-        """Make room in a full Redis for what memory cannot keep: the overflow, or at shutdown everything."""
+        """Drop the oldest samples from Redis, which is full, to make room for newer ones that wait in memory.
+
+        Normally this makes room only for the samples that exceed the memory buffer's limits. At shutdown, it makes room
+        for all buffered samples.
+        """
         if self.closed or self._has_overflowed:
             self._has_overflowed = False
             self._hand_over_buffer()
@@ -350,7 +410,7 @@ class DurableSubscription(TableWriter, DurableHandler, BufferedHandler):
             # No further sample can enter and report the overflow.
             self._has_overflowed = True
             self._urgent.set()
-        # Such a subscription drops samples rather than delay their senders.
+        # With drop-oldest, the subscription drops samples rather than delay their senders.
         if not self._waits_for_redis:
             self._holds.append(Hold())
             self._release(len(self._holds) - 1)
@@ -387,7 +447,7 @@ def batches(deliveries: list[Delivery]) -> list[Delivery]:
 
 
 def _fitting_in_buffer(unwritten: list[BatchKey]) -> int:
-    """Return how many of the newest batches may stay in memory."""
+    """Return how many of the newest unwritten batches fit into the limits of the memory buffer."""
     samples = nbytes = 0
     for count, key in enumerate(reversed(unwritten)):
         samples += key.samples

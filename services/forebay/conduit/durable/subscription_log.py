@@ -1,4 +1,4 @@
-"""The stored samples of one durable subscription: batches in a timetable, ordered by position."""
+"""The samples of one durable subscription, stored in Redis as batches in the order of their positions."""
 
 from __future__ import annotations
 
@@ -25,47 +25,63 @@ if TYPE_CHECKING:
     from forebay.spill import Timetable
 
 WRITE_BATCHES = BATCH_ENTRIES - 1
-"""Batches that one script stores together with the state: all of them or none."""
+"""Maximum number of sample batches in one atomic write to Redis.
+
+The same write also has room for the row with the subscription's limits and progress.
+"""
 READ_BYTES = 1 << 20
 """Approximate maximum payload bytes per read."""
 RESERVATION = 1_000_000
-"""Positions reserved with each write of the state: one second's worth."""
+"""How many sample sequence numbers a subscription reserves in advance in its stored state.
+
+After a restart, numbering continues above the reserved range. Sequence numbers follow the clock in microseconds, so
+this range corresponds to one second.
+"""
 
 
 class _Removal(NamedTuple):
-    """The oldest samples, up to a position."""
+    """A planned removal of a durable subscription's oldest samples, up to the sequence number `position`."""
 
     position: int
     samples: int
     batches: list[BatchKey]
-    """The batches of which no sample remains."""
+    """The keys of the stored batches that are deleted entirely, because all their samples are removed."""
     dropped: int = 0
-    """How many of the samples were not acknowledged."""
+    """How many of the removed samples were dropped without an acknowledgement."""
 
 
 class SubscriptionLog:
-    """One task changes the log, and any may `read` it. All coroutines raise `SpillError` and may then be repeated.
+    """The ordered log in Redis that stores the samples of one durable subscription.
 
-    A position is at least the clock time in microseconds and above the stored reservation. So none is used twice if
-    either Redis loses recent writes or the clock is set back.
+    Only one asyncio task may change the log, but any task may call `read`. Every coroutine can raise `SpillError`, and
+    can be retried afterwards.
 
-    No batch is written twice, because a job may have packed it. After a write with an unknown outcome, `load` finds out
-    whether it took effect.
+    Each sample gets an increasing sequence number, called its position. Two rules prevent the reuse of a position.
+    First, a position is at least the current time in microseconds, which protects against Redis losing recent writes.
+    Second, after a restart, positions continue above an upper bound saved in Redis, which protects against the clock
+    being set back.
+
+    A batch of samples is never written twice, because a compaction job may already have merged the first write into
+    another row. If Redis does not answer a write, `load` checks whether the write took effect.
     """
 
     def __init__(self, table: Timetable, state: SubscriptionState | None, cache: BlockCache | None = None) -> None:
-        """`state` is None for an existing subscription, whose state `load` reads."""
+        """Create the sample log of a durable subscription, stored in the Redis table `table`.
+
+        Pass `state` for a new subscription. Pass None for an existing one, and call `load` to read its state from
+        Redis.
+        """
         self.state = state or SubscriptionState()
         self.known = state is not None
-        """Whether `state` is valid."""
+        """Whether `state` is valid, because the subscription is new or has been loaded."""
         self.samples = 0
         """Stored samples that are not acknowledged."""
         self.nbytes = 0
-        """Payload bytes of the batches that contain them."""
+        """Payload bytes of the stored batches that contain unacknowledged samples."""
         self.stored = 0
-        """Samples that this process has stored or found, acknowledged or not."""
+        """Number of samples that this process has stored or found in Redis, including acknowledged ones."""
         self.end = 0
-        """No stored sample has a higher position, and all future ones will."""
+        """The highest position (sequence number) of any sample so far. All future samples get higher ones."""
         self.batches = table.contents = BatchTable(table, cache or BlockCache())
         table.memory_limit = lambda: self.state.max_stored_bytes
         self._table = table
@@ -74,17 +90,27 @@ class SubscriptionLog:
         self._has_state_row = False
         self._write_size = WRITE_BATCHES
         self._spare = 0
-        """Memory that exchanges have freed and not used. Without it, each would shrink the subscription's share."""
+        """Bytes of Redis memory that this subscription has freed by dropping old batches and not yet reused.
+
+        When Redis is full, old batches of samples are dropped to make room for new ones, and usually some room is left
+        over. The next replacement uses that room. Otherwise the subscription would shrink with every replacement.
+        """
         self._in_doubt: _Removal | None = None
-        """The removal of an exchange whose outcome is unknown."""
+        """The latest attempt to delete old samples, if Redis did not answer it; otherwise None.
+
+        It is not known whether that deletion took effect.
+        """
 
     @property
     def unwritten_batches(self) -> list[BatchKey]:
-        """The batches that have positions but may not be stored yet, the oldest first."""
+        """The keys of the sample batches that were added but may not be in Redis yet, oldest first."""
         return [key for key, _ in self._unwritten]
 
     async def load(self) -> int:
-        """Read the state and count the samples. Return how many Redis has lost, as far as is known."""
+        """Load the subscription's state from Redis, and recount its stored samples.
+
+        Return the number of samples that are known to have disappeared from Redis.
+        """
         (stored,) = await self._table.values([STATE_KEY])
         if stored is not None and not self.known:
             self.state = SubscriptionState.decode(stored)
@@ -106,7 +132,11 @@ class SubscriptionLog:
         return lost
 
     async def _count(self) -> tuple[int, int, list[BatchKey]]:
-        """Return the unacknowledged samples, their bytes and the obsolete rows, and settle an interrupted write."""
+        """Count the samples in Redis, and find out whether an interrupted write has stored its batches.
+
+        Return the number of unacknowledged samples, their bytes, and the keys of the rows that contain only
+        acknowledged samples.
+        """
         acknowledged, end = self.state.acknowledged, self.end
         samples = nbytes = 0
         stale = []
@@ -130,7 +160,7 @@ class SubscriptionLog:
         return samples, nbytes, stale
 
     def add(self, deliveries: Iterable[Delivery]) -> None:
-        """Assign positions to samples. `write` stores them."""
+        """Number new samples consecutively, and queue them in memory until `write` stores them in Redis."""
         last = max(self._unwritten[-1][0].last if self._unwritten else self.end, time.time_ns() // 1000)
         for peer_id, rid, uri, payloads in deliveries:
             last += len(payloads)
@@ -170,9 +200,10 @@ class SubscriptionLog:
         self._saved, self._has_state_row = state, True
 
     async def displace(self, count: int) -> int:
-        """Store up to `count` unwritten batches in place of the oldest ones. Return the number of dropped samples.
+        """Make room in a full Redis for up to `count` new batches by dropping the oldest stored batches.
 
-        If all stored batches would not make room for the first, they stay, and that batch is dropped.
+        The new batches are then stored. If the first new batch would not fit even after dropping all stored batches,
+        only that new batch is dropped. Return the number of samples dropped.
         """
         sizes = [key.memory for key, _ in self._unwritten[: min(count, WRITE_BATCHES)]]
         oldest = await self._oldest(sum(sizes) - self._spare)
@@ -192,7 +223,7 @@ class SubscriptionLog:
         return 0
 
     async def _oldest(self, memory: int) -> list[BatchKey]:
-        """Return the fewest oldest batches that take this much memory, or else all."""
+        """Return the oldest batches that together occupy `memory` bytes, or all if they occupy less."""
         found = []
         async for key in self.batches.keys(self.state.acknowledged):
             if memory <= 0:
@@ -202,7 +233,10 @@ class SubscriptionLog:
         return found
 
     async def _exchange(self, removal: _Removal) -> bool:
-        """Atomically remove samples and store the unwritten batches that fit in their room. See `BatchTable`."""
+        """Atomically remove old samples from Redis, and store the new batches that fit into the freed memory.
+
+        Return False, and change nothing, if a compaction job has packed the old batches in the meantime.
+        """
         room = self._spare + sum(key.memory for key in removal.batches)
         totals = list(accumulate(key.memory for key, _ in self._unwritten))
         batches = self._unwritten[: bisect_right(totals, room)]
@@ -233,14 +267,21 @@ class SubscriptionLog:
         return self.state.encode(has_blocks=self.batches.has_blocks)
 
     async def save(self) -> None:
-        """Store the state if it has changed, in place of an earlier one also in a full Redis."""
+        """Write the subscription's state to Redis if it has changed.
+
+        Overwriting an earlier state works even while Redis is full.
+        """
         state = self._encode_state()
         if state != self._saved:
             await self._table.change([Row(STATE_KEY, UNORDERED, state)], (), force=self._has_state_row)
             self._saved, self._has_state_row = state, True
 
     async def acknowledge(self, position: int, *, refill: bool = False) -> None:
-        """Delete the samples up to a position. With `refill`, unwritten batches take their room in the same step."""
+        """Delete the acknowledged samples, up to the sequence number `position`, from Redis.
+
+        With `refill`, the same atomic step also stores new batches that are waiting in memory. They use the Redis
+        memory that the deletion frees.
+        """
         state, done = self.state, []
         if position <= state.acknowledged:
             return
@@ -256,7 +297,10 @@ class SubscriptionLog:
             await self._remove(removal)
 
     async def trim(self) -> int:
-        """Drop the oldest samples beyond the limits, and return how many. The newest batch stays, however large."""
+        """Drop the oldest samples until the subscription is within its limits, and return their number.
+
+        The newest batch is kept even if it exceeds a size limit.
+        """
         state = self.state
         done: list[BatchKey] = []
         position, samples, nbytes = state.acknowledged, self.samples, self.nbytes
@@ -283,11 +327,17 @@ class SubscriptionLog:
         return dropped
 
     def _is_too_large(self, nbytes: int, freed: int) -> bool:
-        """Return whether a limit on bytes is exceeded with this much payload, once `freed` bytes have left Redis."""
+        """Return whether the subscription exceeds a size limit.
+
+        `nbytes` of payload is compared with `max_bytes`, and its Redis memory minus `freed` with `max_stored_bytes`.
+        """
         return 0 < self.state.max_bytes < nbytes or 0 < self.state.max_stored_bytes < self.batches.memory - freed
 
     async def read(self, after: int, count: int) -> list[pb.Delivery]:
-        """Return up to `count` stored samples that follow a position, with their positions: at least one, if any."""
+        """Return up to `count` stored samples whose sequence numbers are greater than `after`.
+
+        The samples come with their sequence numbers. The result is empty only if there is no such sample.
+        """
         missing = None
         while keys := await self._next_keys(after, count):
             if deliveries := await self._read(keys, after, count):
@@ -338,7 +388,10 @@ class SubscriptionLog:
         self.nbytes -= sum(key.nbytes for key in removal.batches)
 
     async def _repair(self) -> None:
-        """Restore the order of rows whose time Redis lost. The timetable gives them the time 0."""
+        """Restore the sort order of the Redis rows whose sort keys have been lost.
+
+        Such rows are listed with the sort key 0, and each is written again with its correct sort key.
+        """
         while keys := await self._table.keys(0, 0, PAGE):
             times = [UNORDERED if key == STATE_KEY else BatchKey.decode(key).last for key in keys]
             values = await self._table.values(keys)
@@ -346,7 +399,10 @@ class SubscriptionLog:
 
 
 def _following(position: int, batches: list[tuple[BatchKey, bytes]]) -> list[tuple[BatchKey, bytes]]:
-    """Move batches behind a position, which another holder of the lease may have reached meanwhile."""
+    """Shift the sequence numbers of unwritten batches, if needed, so that they all exceed `position`.
+
+    Another process may have stored samples with sequence numbers up to `position` since these batches were numbered.
+    """
     if not batches:
         return []
     first, _ = batches[0]

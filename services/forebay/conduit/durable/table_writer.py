@@ -1,4 +1,4 @@
-"""The background loop that keeps one timetable in Redis up to date with its state in memory."""
+"""The background loop that writes the changes of some in-memory state to its table in Redis."""
 
 from __future__ import annotations
 
@@ -21,19 +21,23 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class TableWriter(ABC):
-    """Writes changes in batches and retries on errors. Each has its own task, so that one failure delays no other."""
+    """Base class for a background writer that saves in-memory changes to one table in Redis.
+
+    It writes the changes in batches and retries after errors. Each writer runs in its own asyncio task, so a failing
+    writer does not delay the other writers.
+    """
 
     def __init__(self, table: Timetable, clock: Clock) -> None:
         self.problem = ""
         """The reason that the last write failed, or ""."""
         self.changed = Notifier()
-        """Woken after each attempt to write."""
+        """Notifies waiting tasks after each attempt to write."""
         self._table = table
         self._clock = clock
         self._lock = asyncio.Lock()
         self._work = asyncio.Event()
         self._stale = True
-        """Whether the table has to be loaded, because it never was or a write has an unknown outcome."""
+        """Whether the table must be loaded from Redis: at the start, and after a write with an unknown outcome."""
         self._changes = self._written = 0
 
     @property
@@ -47,7 +51,7 @@ class TableWriter(ABC):
         self._work.set()
 
     def check_lease(self) -> None:
-        """Schedule a reload if the lease was lost."""
+        """Schedule a reload of the Redis table if this writer has lost its lease on the table."""
         if not self._stale and not self.loaded:
             self.wake()
 
@@ -107,7 +111,10 @@ class TableWriter(ABC):
 
     @abstractmethod
     async def _load(self) -> None:
-        """Reconcile memory with the table after its lease was acquired. Raises `SpillError`."""
+        """Read the Redis table, and reconcile it with the state in memory.
+
+        This runs after the writer has acquired the lease that lets it write to the table. Raises `SpillError`.
+        """
 
     @abstractmethod
     async def _write(self) -> None:

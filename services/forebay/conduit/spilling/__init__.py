@@ -1,1 +1,5 @@
-"""Spilling to Redis when a publisher's window is full: one spool per publisher, replayed in order."""
+"""Overflow queues in Redis for the samples that a publisher cannot send yet.
+
+Samples are spilled when too many earlier ones are unacknowledged, so that the transmit window is full. Each publisher
+has its own queue, whose samples are later sent in order.
+"""

@@ -1,4 +1,8 @@
-"""Names of the Redis queues of publishers. A name encodes the options that a restarted node needs to replay it."""
+"""Builds and parses the names of the Redis queues that hold publishers' unsent samples.
+
+A name includes the publisher's options. After a restart, the node reads them from the name to recreate the publisher
+and send the remaining samples.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +12,7 @@ from dataclasses import dataclass, replace
 
 @dataclass(frozen=True)
 class SpoolOwner:
-    """The publisher that a spool belongs to."""
+    """Identifies the publisher whose spilled samples a Redis queue contains."""
 
     node: str
     """Name of the node."""
@@ -18,7 +22,7 @@ class SpoolOwner:
     reliable: bool | None = None
     switching: bool = False
     nonce: str = ""
-    """Distinguishes publishers of the same resource."""
+    """A random value that distinguishes publishers of the same resource."""
 
     def __str__(self) -> str:
         reliable = {None: "-", True: "r", False: "u"}[self.reliable]
@@ -31,7 +35,7 @@ class SpoolOwner:
 
 
 def parse_owner(text: str) -> SpoolOwner | None:
-    """Parse a spool name, or return None if it has another format."""
+    """Parse the name of a publisher's Redis queue, or return None if it has another format."""
     node, nonce, conduit, flags, resource = [*text.split("/", 4), "", "", "", "", ""][:5]
     known = {"-": None, "r": True, "u": False}
     if not (conduit.isascii() and conduit.isdecimal() and len(flags) == 2 and flags[0] in known and resource):

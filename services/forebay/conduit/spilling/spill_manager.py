@@ -1,4 +1,4 @@
-"""Owns the spill queues of a node, runs their transfers, and recovers the spools of earlier processes."""
+"""Owns a node's spill queues, moves their samples to and from Redis, and recovers the queues of earlier processes."""
 
 from __future__ import annotations
 
@@ -23,21 +23,24 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class SpillManager(SpillPump[PublisherSpillQueue]):
-    """The spill queues of all publishers of a node. Spools found at startup are replayed, not purged."""
+    """The spill queues of all publishers of a node. Samples found in Redis at startup are sent, not deleted."""
 
     unavailable_event = "cannot spill samples; publishers are blocked"
     close_failed_event = "cannot write the remaining samples to Redis"
 
     def __init__(self, spill: Spill, node: str, clock: Clock) -> None:
-        """`node` identifies the node across restarts."""
+        """Create the manager. `node` is a name that identifies the node across restarts."""
         super().__init__(spill, clock)
         self.node = node
         self.detached: dict[str, str] = {}
-        """Spools that stay in Redis until the next start because they cannot be published: the reason by owner."""
+        """The spill queues whose samples cannot be published, as a map from queue name to the reason.
+
+        Their samples stay in Redis until the node's next start.
+        """
         self._spill_queues: dict[int, PublisherSpillQueue] = {}
         """Queues by publisher number."""
         self._served: dict[PublisherSpillQueue, None] = {}
-        """The same queues, as an ordered set."""
+        """All spill queues of this node. The dictionary serves as an ordered set."""
 
     @property
     def waiting(self) -> int:
@@ -47,7 +50,10 @@ class SpillManager(SpillPump[PublisherSpillQueue]):
     def create_queue(
         self, handle: PublisherHandle, owner: str, limit: int, spill: Spill | None = None
     ) -> PublisherSpillQueue:
-        """Create a publisher's queue. `limit` is its buffer size in bytes; `spill` is a predecessor's client."""
+        """Create a publisher's spill queue with a buffer of `limit` bytes.
+
+        For a recovered queue, `spill` is the Redis client through which it was found.
+        """
         spool = (spill or self._spill).spool(owner)
         queue: PublisherSpillQueue = PublisherSpillQueue(handle, spool, limit, lambda: self._wake_queue(queue), owner)
         self._remove(handle.number)  # The number of a refused publisher is used again.
@@ -94,7 +100,11 @@ class SpillManager(SpillPump[PublisherSpillQueue]):
         log.warning("spilled samples cannot be published and stay in Redis", owner=owner, reason=reason)
 
     async def resume(self, publish: Callable[[SpoolOwner], PublisherHandle], limit: int) -> None:
-        """Replay the spools of this node's earlier processes, also under other UIDs. `publish` declares a publisher."""
+        """Continue sending the spill queues that this node's earlier processes left in Redis.
+
+        This includes queues stored under earlier UIDs of the ConduitNode. `publish` declares a publisher for each
+        queue.
+        """
 
         def adopt(spill: Spill, name: str, owner: SpoolOwner) -> None:
             try:
@@ -118,7 +128,7 @@ class SpillManager(SpillPump[PublisherSpillQueue]):
                     tasks.create_task(inherit(spill, name, owner))
 
     async def _unclaimed_spools(self, spill: Spill) -> list[tuple[str, SpoolOwner]]:
-        """Return this node's spools that have no queue."""
+        """Return the names of this node's queues in Redis that no publisher is using."""
         names = await self._retry(spill, spill.owners)
         known = {spill_queue.owner for spill_queue in self._queues()}
         parsed = [(name, parse_owner(name)) for name in names if name not in known]

@@ -29,7 +29,10 @@ MAX_OPEN_QUERIES = 1024
 
 
 class AnswerStream:
-    """One Answer call. It is also a declaration of the client, and is withdrawn with the attachment."""
+    """Serves one `Answer` gRPC stream, through which a client replies to the queries of peer nodes.
+
+    The stream is registered to the client like a publisher or subscriber, so it ends when the client's session ends.
+    """
 
     quota = Quota.RESOURCES
 

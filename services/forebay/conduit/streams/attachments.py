@@ -22,7 +22,7 @@ MAX_EVENTS = 1000
 
 
 class Quota(Enum):
-    """A category of declarations that share a limit."""
+    """A kind of object that clients declare on a node. Each kind has its own limit on how many may exist."""
 
     RESOURCES = "resources"
     PUBLISHERS = "publishers"
@@ -30,7 +30,7 @@ class Quota(Enum):
 
 
 class Declared(Protocol):
-    """A client's declaration."""
+    """The interface of anything that a client declares on the node, such as a publisher or subscriber."""
 
     quota: Quota
 
@@ -42,7 +42,10 @@ D = TypeVar("D", bound=Declared)
 
 
 class Attachment:
-    """One attached client."""
+    """The session of one gRPC client with the node.
+
+    It holds the client's secret token, its declarations such as publishers and subscribers, and its unread events.
+    """
 
     def __init__(self, program: str, names: tuple[str, ...]) -> None:
         """`program` is a display name; `names` are the names in the client's certificate."""
@@ -58,7 +61,7 @@ class Attachment:
         self._events: deque[DeclarationEvent] = deque()
 
     def emit(self, event: DeclarationEvent) -> None:
-        """Queue a refusal or conflict event."""
+        """Queue an event that tells the client about a refused or conflicting declaration."""
         self._events.append(event)
         if len(self._events) > MAX_EVENTS:
             self._events.popleft()
@@ -66,7 +69,7 @@ class Attachment:
         self.wake()
 
     def take(self) -> tuple[list[DeclarationEvent], int]:
-        """Remove and return the queued events, and the number dropped before them."""
+        """Remove and return the client's queued events, with the number of events dropped on overflow."""
         events, missed = list(self._events), self.missed
         self._events.clear()
         self.missed = 0
@@ -74,7 +77,10 @@ class Attachment:
 
 
 class Attachments:
-    """All attached clients. Declaration numbers are unique across clients."""
+    """The registry of the gRPC clients that have a session with this node, and of their declarations.
+
+    Each declaration, such as a publisher or subscriber, gets a numeric ID that is unique across all clients.
+    """
 
     def __init__(self) -> None:
         self._clients: dict[bytes, Attachment] = {}
@@ -92,7 +98,7 @@ class Attachments:
         return self._counts[quota]
 
     def attach(self, program: str, names: tuple[str, ...]) -> Attachment:
-        """Attach a new client. Raises `ResourceExhaustedError`."""
+        """Create a session for a new gRPC client. Raises `ResourceExhaustedError` if there are too many clients."""
         if len(self._clients) >= MAX_CLIENTS:
             raise ResourceExhaustedError(
                 f"the limit of {MAX_CLIENTS} attached clients is reached: detach some", reason="TOO_MANY_CLIENTS"

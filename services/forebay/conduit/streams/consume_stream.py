@@ -29,7 +29,10 @@ class ConsumeStream:
         self._prefetch = request.prefetch or DEFAULT_PREFETCH
         self._receive_limit = receive_limit(request.max_response_bytes)
         self._sent: deque[range] = deque()
-        """Positions of the unacknowledged deliveries."""
+        """The sequence numbers of the samples that the consumer has yet to acknowledge.
+
+        There is one range for each batch that it was sent.
+        """
         self._cursor = 0
         self._ended = False
 
@@ -62,11 +65,14 @@ class ConsumeStream:
                 yield self._response(part)
 
     def heartbeat(self) -> pb.ConsumeResponse:
-        """Return a response without samples. In an empty one, clients would see a new incarnation."""
+        """Return a keepalive response without samples.
+
+        A completely empty response would make clients think that the subscription had been recreated.
+        """
         return self._response([])
 
     def _credit(self, acknowledged: int) -> int:
-        """Return how many more samples may be sent."""
+        """Return how many more samples the consumer may be sent before it reaches its prefetch limit."""
         sent = self._sent
         while sent and sent[0][-1] <= acknowledged:
             sent.popleft()

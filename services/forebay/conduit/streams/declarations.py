@@ -1,4 +1,4 @@
-"""The resources, selections, tokens and subscribers that clients have declared."""
+"""What clients declare on a node: resources, URI selections, liveliness tokens and subscribers."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class Resource:
         self._done.set()
 
     async def settled(self) -> None:
-        """Wait until all peers have replied."""
+        """Wait until all peer nodes have accepted or refused the definition of this resource."""
         if self.definition.status is None:
             await self._done.wait()
 
@@ -49,18 +49,22 @@ class Resource:
 
 
 class SimpleDeclaration:
-    """A selection or liveliness token, which needs no state other than its number."""
+    """A client's declaration that needs no state except the number by which it is withdrawn.
+
+    It is a selection (a numeric ID for a URI pattern), a binding (an additional ID), or a liveliness token, which
+    announces the client's presence.
+    """
 
     quota = Quota.RESOURCES
 
     def __init__(self, runtime: NodeRuntime, number: int, forget: Callable[[int, float], None]) -> None:
         self.number = number
-        """Number in the core."""
+        """The number by which the protocol core identifies this declaration, which is passed to `forget`."""
         self._runtime = runtime
         self._forget = forget
 
     def forget(self) -> None:
-        """Withdraw the declaration."""
+        """Withdraw the client's selection, binding or liveliness token from the node."""
         with suppress(UnknownDeclarationError):
             self._forget(self.number, time.monotonic())
         self._runtime.advance()
@@ -72,22 +76,28 @@ class Subscriber:
     quota = Quota.SUBSCRIBERS
 
     def __init__(self, runtime: NodeRuntime, queue: SubscriberQueue, resource: str, discards: DiscardReport) -> None:
-        """`resource` names what it subscribes to, for the log."""
+        """`resource` is the URI or ID that the subscriber subscribes to, for the log."""
         self.number = -1
-        """Number in the core."""
+        """The number by which the protocol core identifies this subscriber, or -1 until it is declared there."""
         self.queue = queue
         self.read = False
-        """Whether a Subscribe stream is reading it."""
+        """Whether a Subscribe stream is reading the subscriber's queue."""
         self.forgotten = False
         self.is_withdrawn = False
-        """Whether it has left the core, where its number may now belong to another."""
+        """Whether the subscriber has been removed from the protocol core.
+
+        The core may then have given its `number` to another subscriber.
+        """
         self._runtime = runtime
         self._resource = resource
         self._discards = discards
         queue.on_overrun = self._end_after_delivery
 
     def withdraw(self) -> None:
-        """Stop being an audience. The queue can still be read."""
+        """Remove the subscriber from the protocol core, so that it gets no more samples.
+
+        Its queue can still be read.
+        """
         if not self.is_withdrawn:
             self.is_withdrawn = True
             with suppress(UnknownDeclarationError):
@@ -102,14 +112,18 @@ class Subscriber:
         self._report_if_abandoned()
 
     def stop_reading(self, unsent: int) -> None:
-        """Note that its Subscribe stream has ended, and how many samples it took but could not send."""
+        """Record that the client's Subscribe stream has ended.
+
+        `unsent` is the number of samples that the stream had taken from the queue but could not send. They are counted
+        as discarded.
+        """
         self.read = False
         if unsent:
             self._discards.record_unread(self._resource, unsent)
         self._report_if_abandoned()
 
     def report_unconfirmed(self, samples: int) -> None:
-        """Note that the node stops without knowing whether the client has received its last samples."""
+        """Log the number of samples that the client may not have received when the node stops."""
         self._discards.record_unconfirmed(self._resource, samples)
 
     def _end_after_delivery(self) -> None:

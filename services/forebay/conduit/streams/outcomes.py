@@ -8,7 +8,10 @@ from forebay.pb.conduit.v1 import conduit_pb2 as pb
 
 
 class BatchOutcome(NamedTuple):
-    """The outcome of one batch. The accepted samples are always a prefix of the batch."""
+    """The result of publishing one batch: how many of its samples were accepted, dropped or refused.
+
+    If only some samples were accepted, they are always the first samples of the batch.
+    """
 
     accepted: int = 0
     spilled: int = 0
@@ -19,11 +22,11 @@ class BatchOutcome(NamedTuple):
     reason: str = ""
     """Machine-readable reason for the refusal."""
     problem: str = ""
-    """Human-readable description of the refusal."""
+    """A human-readable reason why the node refused samples of the batch; empty if it refused none."""
     unmatched: int = 0
     """Accepted samples that had no subscriber."""
     position: int = 0
-    """The position of the first accepted sample."""
+    """The index of the batch's first accepted sample among all samples of its publisher."""
 
     @property
     def all_accepted(self) -> bool:
@@ -36,10 +39,16 @@ class OutcomeBuffer:
 
     def __init__(self) -> None:
         self._number = 0
-        """Number of the next batch."""
+        """The number to give to the next batch whose outcome is added.
+
+        The batches of a Publish stream are numbered from 0.
+        """
         self._results: list[pb.BatchResult] = []
         self._open = False
-        """Whether the last result can be extended."""
+        """Whether the last buffered result says that its batches were fully accepted.
+
+        If the next batch is fully accepted too, it is merged into that result.
+        """
 
     def __len__(self) -> int:
         return len(self._results)
@@ -59,6 +68,6 @@ class OutcomeBuffer:
         self._number += 1
 
     def take(self) -> list[pb.BatchResult]:
-        """Remove and return all results, in order."""
+        """Remove and return the buffered results of published batches, oldest first."""
         taken, self._results, self._open = self._results, [], False
         return taken

@@ -30,7 +30,7 @@ MAX_SAMPLES = 65_536
 
 
 class Publisher:
-    """Publishes one batch at a time."""
+    """A gRPC client's publisher on the node. It publishes one batch at a time."""
 
     quota = Quota.PUBLISHERS
 
@@ -43,15 +43,16 @@ class Publisher:
         discovery: Discovery,
         stored: Callable[[int], Awaitable[None]],
     ) -> None:
-        """`spill_queue` takes the samples that do not fit.
+        """Create a gRPC client's publisher.
 
-        `stored` waits until the durable state of the node has the samples of a resource ID.
+        `spill_queue` receives the samples that do not fit into the transmit window. `stored` is a callback that takes a
+        resource ID. If the node must store that resource's samples durably, the callback waits until they are in Redis.
         """
         self.handle = handle
         self.on_loss: Callable[[], None] = lambda: None
         """Called when samples of the publisher were lost."""
         self.written = False
-        """Whether a Publish stream is writing to it."""
+        """Whether a client currently has a Publish stream open for this publisher. A second stream is refused."""
         self._runtime = runtime
         self._counters = counters
         self._spill_queue = spill_queue
@@ -60,7 +61,10 @@ class Publisher:
         self._deadline = handle.settings.deadline
 
     async def publish(self, samples: Sequence[bytes]) -> BatchOutcome:
-        """Publish a batch and return its outcome once no sample is pending. Raises `UnknownPublisherError`."""
+        """Publish a batch of samples, and return how many were accepted or refused.
+
+        This waits while any sample is waiting for space in the transmit window. Raises `UnknownPublisherError`.
+        """
         if len(samples) > MAX_SAMPLES:
             problem = f"the batch has {len(samples)} samples, but the maximum is {MAX_SAMPLES}: send smaller batches"
             outcome = BatchOutcome(refused=len(samples), reason="TOO_MANY_SAMPLES", problem=problem)
@@ -70,7 +74,10 @@ class Publisher:
         return outcome
 
     def check_audience(self, samples: int, *, durable: bool, skip_suspended: bool) -> BatchOutcome | None:
-        """Return the refusal of a batch that would not reach the subscribers that it needs."""
+        """Return a refusal of the batch if it has no suitable subscriber now, or else None.
+
+        With `durable`, one of the subscribers must be a durable subscription.
+        """
         if not self.handle.exists:
             problem = "the publisher was removed"
         elif not self.handle.settings.reliable:
@@ -81,7 +88,11 @@ class Publisher:
         return BatchOutcome(refused=samples, reason=NO_AUDIENCE, problem=problem) if problem else None
 
     async def taken_now(self, position: int) -> int:
-        """Return how many samples from `position` are delivered, or 0 if `outcome` would wait or skip a peer."""
+        """Return how many of the publisher's samples are already known to be delivered, without waiting.
+
+        Counting starts at `position`, an index among all samples of the publisher. The result is 0 if any peer has yet
+        to report what happened to them.
+        """
         if not self.handle.exists or (self._spill_queue and self._spill_queue.busy):
             return 0
         self._runtime.core.deliver_locally(time.monotonic())
@@ -93,7 +104,10 @@ class Publisher:
         return 0 if outcome.suspended_peer else outcome.taken
 
     async def drained(self, position: int | None = None) -> None:
-        """Wait until all accepted samples are acknowledged, stored or lost. Raises `UnknownPublisherError`."""
+        """Wait until none of the samples published so far is still on its way to a subscriber.
+
+        Each one has then been acknowledged, stored or lost. Raises `UnknownPublisherError`.
+        """
         if self._spill_queue:
             await self._until_clear(self._spill_queue.obstacle)
         self._check_exists()
@@ -102,7 +116,11 @@ class Publisher:
         await self._until_taken_locally()
 
     async def outcome(self, position: int, *, skip_suspended: bool) -> AttemptOutcome:
-        """Like `drained`, without waiting for suspended peers. Return the outcome of the samples from `position`."""
+        """Wait until the connected peers have acknowledged the publisher's samples, and return the outcome.
+
+        The outcome covers the samples from number `position` onward, counted over all samples of this publisher. Unlike
+        `drained`, this method does not wait for peers that are temporarily disconnected (suspended).
+        """
         if self._spill_queue:
             await self._until_sent(self._spill_queue, skip_suspended=skip_suspended)
         self._check_exists()
@@ -162,7 +180,10 @@ class Publisher:
                 await waiting
 
     async def _spill(self, spill_queue: PublisherSpillQueue, samples: Sequence[bytes]) -> BatchOutcome:
-        """Write samples, or append them to the spill queue if it is not empty."""
+        """Publish samples with the spill policy, and return the outcome once they are stored or sent.
+
+        If the spill queue is not empty, the samples go behind its contents.
+        """
         await self._until_deadline(spill_queue.until_room())
         self._check_exists()
         if not spill_queue.has_room:
@@ -191,7 +212,7 @@ class Publisher:
         return outcome
 
     def forget(self) -> None:
-        """Remove the publisher once its spilled samples are sent."""
+        """Remove the publisher. If it still has samples in its spill queue, they are sent first."""
         if self._spill_queue is None:
             self.handle.forget()
         else:
@@ -199,7 +220,7 @@ class Publisher:
 
 
 def refusal(error: ConduitError, samples: int) -> BatchOutcome:
-    """Return the outcome of a batch that an error refused. Re-raise an error that is not a refusal."""
+    """Convert a full-window or sample-too-large error to the outcome of the refused batch. Re-raise any other error."""
     match error:
         case WindowFullError():
             return BatchOutcome(

@@ -24,7 +24,7 @@ DEADLINE = 10.0
 """Default deadline in seconds."""
 MAX_DEADLINE = 300.0
 MAX_BYTES = 16 * 1024 * 1024
-"""Size of the unread replies above which further ones are dropped."""
+"""Total size in bytes of unread replies above which further replies are dropped."""
 RESPONSE_BYTES = 1024 * 1024
 """Approximate size of one response."""
 
@@ -38,7 +38,7 @@ class QueryStream:
         self._waiting: deque[pb.Reply] = deque()
         self._nbytes = 0
         self._incomplete: dict[bytes, None] = {}
-        """The peers of which a reply was dropped."""
+        """The peers with a reply that was dropped because the buffer was full."""
         self._has_oversized_reply = False
         self._last: QueryReply | None = None
         self._ended = False

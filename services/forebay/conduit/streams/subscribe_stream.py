@@ -22,11 +22,15 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.subscribers import Delivery
 
 BATCH = 32_768
-"""Approximate maximum samples per response: more than the node can read from its peers while one is written."""
+"""The approximate maximum number of samples in one response.
+
+It is larger than the number of samples that can arrive while one response is being written, so that the stream keeps
+up.
+"""
 BATCH_BYTES = 1024 * 1024
 """Approximate maximum bytes per response. A single sample may exceed it."""
 ENVELOPE_BYTES = 128
-"""Upper bound on the rest of a response with one sample."""
+"""Upper bound on the protobuf overhead, in bytes, of a Subscribe response with a single sample."""
 
 
 class SubscribeStream:
@@ -39,26 +43,33 @@ class SubscribeStream:
         self._changed = asyncio.Event()
         self._ended = False
         self._writing = 0
-        """Samples in the response that gRPC has not accepted yet."""
+        """Number of samples in the response that is being handed to gRPC right now, or 0 between responses."""
         self._linger_until: float | None = None
         self._late = 0
-        """Samples written since `linger`."""
+        """Number of samples sent to the client after `linger` was called at shutdown.
+
+        They may still be in transit when the connection closes, so their number is logged.
+        """
 
     @property
     def is_flushed(self) -> bool:
-        """Whether the stream is ending, and has no more samples to write."""
+        """Whether the stream has been told to end, and has sent all queued samples to the client."""
         return self._ended and not (self._writing or self._subscriber.queue.samples)
 
     def linger(self, deadline: float) -> None:
-        """If it writes more samples, stay open until the client cancels the call, or until `deadline`.
+        """At shutdown, keep this stream open until the client cancels it or `deadline` passes.
 
-        A stopping gRPC server closes a connection with its last call, which discards what is still in transit.
+        This is for a stream that is still sending samples. A stopping gRPC server closes a connection as soon as its
+        last call ends, which would discard the samples that are still in transit.
         """
         self._linger_until = deadline
 
     @property
     def cut_off(self) -> int:
-        """Samples that a shutdown has kept from being written. A client that cancels counts them itself."""
+        """The number of samples in the response that was being written when the shutdown ended this stream.
+
+        The result is 0 if the client cancelled the stream, because the client then counts the missed samples itself.
+        """
         return self._writing if self._ended else 0
 
     def end(self) -> None:

@@ -19,24 +19,39 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.subscribers import Delivery
 
 BURST_SAMPLES = 131_072
-"""Samples by which a default queue may exceed its limit: the largest batch, and the largest window of a peer."""
+"""Number of samples by which a subscriber's default-sized queue may exceed its limit in a burst.
+
+The allowance is large enough for the biggest batch that a publisher can send, or for a sender's whole transmit window.
+"""
 STALL_SECONDS = 1.0
-"""Once its stream has read nothing for this long, a queue takes only as many further samples as its limit."""
+"""Seconds that queued samples may go unread before the subscriber counts as stalled.
+
+The queue of a stalled subscriber may no longer exceed its limit to absorb a burst.
+"""
 
 
 class Slow(Enum):
     """Policy for samples that arrive while the queue is full."""
 
     END = "end"
-    """Take no further samples, and end the stream once the queue has been read."""
+    """Stop accepting samples.
+
+    The subscriber's stream ends once the client has read the samples already in the queue.
+    """
     DROP = "drop"
     """Drop and count the oldest samples."""
     HOLD = "hold"
-    """Refuse the samples, so that their senders keep them."""
+    """Refuse the samples that do not fit.
+
+    Their senders keep them and offer them again later, which applies backpressure.
+    """
 
 
 class SubscriberQueue(BufferedHandler):
-    """Deliveries in arrival order. It is the handler of its subscriber in the core."""
+    """A bounded queue of one subscriber's unread deliveries, in arrival order.
+
+    The protocol core calls it as the subscriber's handler.
+    """
 
     def __init__(
         self,
@@ -46,46 +61,63 @@ class SubscriberQueue(BufferedHandler):
         burst: int = 0,
         now: Callable[[], float] = time.monotonic,
     ) -> None:
-        """`limit` is the capacity in samples. The queue is also full once it holds `max_bytes`.
+        """Create a queue that is full at `limit` samples or at `max_bytes` bytes.
 
-        It takes `burst` samples more while it is being read.
+        As long as the client keeps reading, the queue accepts `burst` further samples. `slow` is the overflow policy.
         """
         self.wake: Callable[[], None] = _noop
         """Called when there is something to read."""
         self.on_overrun: Callable[[], None] = _noop
-        """Called, within a delivery, when `overrun` becomes true."""
+        """A callback for when the queue overflows under the policy `Slow.END`.
+
+        It runs synchronously, inside the call that delivers the excess samples.
+        """
         self.overrun = False
-        """With END, whether the queue has overflowed."""
+        """Whether the queue has overflowed under the policy `Slow.END`."""
         self.missed = 0
-        """With DROP, the samples dropped since the last `take_missed`."""
+        """Number of samples dropped under the policy `Slow.DROP` since the last `take_missed`."""
         self.samples = 0
         """Number of queued samples."""
         self.taken = 0
-        """Number of samples taken so far, including the dropped ones."""
+        """Number of samples accepted so far, including those that were dropped later."""
         self._limit = limit
         self._burst = burst
         self._now = now
         self._unread_since = 0.0
-        """The time of the last read, or at which the queue stopped being empty."""
+        """The time since which the queued samples have waited for the client to read.
+
+        It is reset by each read, and when a sample enters an empty queue. It is used to detect a stalled client.
+        """
         self._granted = 0
-        """The queued samples that were taken before the stream stalled, and so count as a burst."""
+        """The number of samples that were in the queue when its client last counted as actively reading.
+
+        A queue may exceed its limit during a burst. Once the client has stopped reading, the excess may be no larger
+        than this number.
+        """
         self._free_bytes = self._max_bytes = max_bytes
         self._slow = slow
         self._waiting: deque[Delivery] = deque()
 
     @property
     def may_overflow(self) -> bool:
-        """Whether it has no room for a burst, and would not refuse one."""
+        """Whether a burst of incoming samples could overflow the queue.
+
+        That is the case if the queue has little spare room, unless its policy is to make senders wait.
+        """
         has_room = self._burst and self.samples < self._limit and self._free_bytes >= self._max_bytes / 2
         return self._slow is not Slow.HOLD and not has_room
 
     @property
     def has_ended(self) -> bool:
-        """Whether the queue takes nothing more."""
+        """Whether the queue has overflowed, and accepts no more samples."""
         return self.overrun
 
     def capacity(self, payloads: list[bytes]) -> int:
-        """Return how many leading samples fit. A queue that has ended limits nobody."""
+        """Return how many of these payloads, counted from the first, fit into the queue.
+
+        After an overflow has ended the subscription, this reports that all payloads fit, so that no publisher waits for
+        it.
+        """
         if self.overrun:
             return len(payloads)
         fitting = payloads[: self._room()]
@@ -96,7 +128,7 @@ class SubscriberQueue(BufferedHandler):
         return bisect_left(offsets, self._free_bytes)
 
     def __call__(self, delivery: Delivery) -> int:
-        """See `put`."""
+        """Queue a delivery and return how many samples were accepted."""
         return self.put(delivery)
 
     def put(self, delivery: Delivery) -> int:
@@ -114,7 +146,11 @@ class SubscriberQueue(BufferedHandler):
         return taken
 
     def drain(self, samples: int, nbytes: int) -> list[Delivery]:
-        """Remove the oldest deliveries, up to about `samples` and `nbytes`, but at least one sample."""
+        """Remove and return the oldest queued samples, grouped in batches.
+
+        The result has at most `samples` samples and about `nbytes` bytes. The first sample is included even if it is
+        larger.
+        """
         taken: list[Delivery] = []
         self._unread_since = self._now()
         while self._waiting and samples > 0 and nbytes > 0:
@@ -145,7 +181,7 @@ class SubscriberQueue(BufferedHandler):
         return missed
 
     def lift_limits(self) -> None:
-        """Make room for the samples that the node still holds when it stops."""
+        """Remove the queue's size limits, so that it accepts all samples that are still pending when the node stops."""
         self._limit = sys.maxsize
         self._free_bytes = inf
 
@@ -198,7 +234,7 @@ class SubscriberQueue(BufferedHandler):
 
 
 class GuardedQueue(BufferedHandler):
-    """A subscriber's queue that takes samples only while `admits` returns True."""
+    """Lets a subscriber's queue accept samples only while the `admits` callback returns True."""
 
     def __init__(self, queue: SubscriberQueue, admits: Callable[[], bool]) -> None:
         self._queue = queue
@@ -206,25 +242,34 @@ class GuardedQueue(BufferedHandler):
 
     @property
     def may_overflow(self) -> bool:
-        """See `SubscriberQueue.may_overflow`."""
+        """Whether a burst could overflow the underlying queue."""
         return self._queue.may_overflow
 
     @property
     def has_ended(self) -> bool:
-        """See `SubscriberQueue.has_ended`."""
+        """Whether the underlying queue has overflowed, and accepts no more samples."""
         return self._queue.has_ended
 
     def capacity(self, payloads: list[bytes]) -> int:
-        """See `SubscriberQueue.capacity`."""
+        """Return how many of these samples, from the first, fit into the subscriber's queue.
+
+        Return 0 while the `admits` callback returns False.
+        """
         return self._queue.capacity(payloads) if self._admits() else 0
 
     def __call__(self, delivery: Delivery) -> int:
-        """See `SubscriberQueue.put`."""
+        """Add a batch of samples to the subscriber's queue, and return how many were accepted.
+
+        None is accepted while the `admits` callback returns False.
+        """
         return self._queue.put(delivery) if self._admits() else 0
 
 
 def _fitting(payloads: list[bytes], samples: int, nbytes: int) -> int:
-    """Return how many leading payloads fit the limits, but at least one."""
+    """Return how many payloads, from the first, fit within the count `samples` and the size `nbytes`.
+
+    The first payload counts even if it is too large.
+    """
     if len(payloads) <= samples and sum(map(len, payloads)) <= nbytes:
         return len(payloads)
     for position, payload in enumerate(payloads[:samples]):
