@@ -11,13 +11,13 @@ from forebay.util.printable import printable_text
 UNKNOWN = "–"
 HIDDEN = "(hidden)"
 _SECRET_MAPS = frozenset({"sparkConf", "env", "annotations"})
-"""Free-form fields of specs, in which users may have put credentials."""
+"""Names of the free-form spec fields whose values are hidden, because users may have put credentials there."""
 _HEX_WIDTH = 16
 _BINARY = re.compile(rb"[\x00-\x08\x0e-\x1a]")
 
 
 def format_number(value: float | None, unit: str = "") -> str:
-    """Format a reading; see `Metric.unit`."""
+    """Format a metric's value for display. `unit` is `bytes`, `seconds`, `percent`, `rate`, or empty for a count."""
     if value is None:
         return UNKNOWN
     if unit == "bytes":
@@ -46,7 +46,7 @@ def _format_seconds(seconds: float) -> str:
 
 
 def format_time(seconds: float) -> str:
-    """Format a Unix time, of which 0 means never."""
+    """Format a Unix timestamp as a UTC date and time. 0 means never, and gives an empty string."""
     try:
         return f"{datetime.fromtimestamp(seconds, UTC):%Y-%m-%d %H:%M:%S} UTC" if seconds else ""
     except (ValueError, OverflowError, OSError):  # Clients choose some times, such as those of alarms.
@@ -54,7 +54,10 @@ def format_time(seconds: float) -> str:
 
 
 def format_body(body: bytes, limit: int) -> tuple[str, bool]:
-    """Return the first `limit` bytes as text or else as a hex dump, and whether they are text."""
+    """Format the first `limit` bytes of a message body for display, and return (string, is_text).
+
+    A body that is not text is shown as a hex dump.
+    """
     start = body[:limit]
     text: str | None
     try:
@@ -81,9 +84,9 @@ def redact(value: Any, key: str = "") -> Any:
     if key in _SECRET_MAPS and value:
         return dict.fromkeys(value, HIDDEN) if isinstance(value, Mapping) else HIDDEN
     if isinstance(value, Mapping):
-        return {name: redact(each, name) for name, each in value.items()}
+        return {name: redact(item, name) for name, item in value.items()}
     if isinstance(value, list | tuple):
-        return [redact(each) for each in value]
+        return [redact(item) for item in value]
     return _origin(str(value)) if key == "url" else value
 
 

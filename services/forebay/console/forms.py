@@ -1,4 +1,4 @@
-"""Declares the fields of actions, and reads their values."""
+"""Declares the form fields of actions, and reads their submitted values."""
 
 import json
 from collections.abc import Mapping
@@ -25,19 +25,22 @@ BODY = Field("body", "Body", multiline=True)
 
 
 def input_text(name: str) -> str:
-    """Return a name for an input, as a JSON string if the input would lose some of its characters."""
+    """Return a name as text for a form input, quoted as JSON if the input would lose some of its characters."""
     is_plain = name.isprintable() and name == name.strip() and not name.startswith('"')
     return name if is_plain else json.dumps(name)
 
 
 @dataclass(frozen=True)
 class Form:
-    """Submitted values. All methods raise `ConsoleError` for invalid ones."""
+    """The values that a user submitted in an HTML form. Each method raises `ConsoleError` for an invalid value."""
 
     values: Mapping[str, str]
 
     def text(self, field: Field) -> str:
-        """Return a value. Line endings become line feeds, and a single line is stripped by default."""
+        """Return the text that was submitted for a field, with LF line endings.
+
+        A single-line field is stripped of surrounding white space, unless it has `keeps_spaces`.
+        """
         value = self.values.get(field.name, "").replace("\r\n", "\n")
         value = value if field.multiline or field.keeps_spaces else value.strip()
         if field.required and not (value if field.keeps_spaces else value.strip()):
@@ -47,7 +50,10 @@ class Form:
         return value
 
     def name(self, field: Field) -> str:
-        """Return a name as it is typed, or as `input_text` has quoted it."""
+        """Return the name, such as that of an exchange, that was entered in a form field.
+
+        A value that starts with a quote is decoded as a JSON string, which reverses `input_text`.
+        """
         text = self.text(field)
         try:
             name = str(json.loads(text)) if text.startswith('"') else text
@@ -79,7 +85,7 @@ class Form:
         return found
 
     def body(self) -> bytes:
-        """Return the bytes that the fields `BODY` and `ENCODING` specify."""
+        """Return the message body that was entered in the form. If the user chose the encoding `hex`, it is decoded."""
         if self.text(ENCODING) != "hex":
             return self.text(BODY).encode()
         try:

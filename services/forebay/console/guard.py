@@ -22,17 +22,23 @@ SIGN_IN = "Open the console with the URL that the command printed or saved. Its 
 
 
 class Guard:
-    """The secrets of one run of the console, and the checks that every request must pass."""
+    """The secret tokens of one console process, and the checks that every request must pass."""
 
     def __init__(self, host: str) -> None:
-        """`host` is the name or address that the console listens on."""
+        """Generate the random login, session and CSRF tokens.
+
+        `host` is the name or address that the console listens on.
+        """
         self.token = secrets.token_urlsafe(24)
         self.csrf_token = secrets.token_urlsafe(24)
         self._session = secrets.token_urlsafe(24)
         self._names = {"localhost", host.lower()}
 
     async def check(self, request: web.Request) -> None:
-        """Raise an HTTP error unless the request may proceed, or a redirect that exchanges the token for a cookie."""
+        """Check a request's host name and credentials, and raise an HTTP error if it is not allowed.
+
+        If the URL contains the login token, raise a redirect that sets the session cookie.
+        """
         if not self._is_own_host(request.headers.get("Host", "")):
             raise web.HTTPMisdirectedRequest(text="Unknown host name. Use the console's IP address or localhost.\n")
         # Browsers share cookies among the ports of a host, and each console needs its own.
@@ -47,7 +53,10 @@ class Guard:
             await self._check_form(request)
 
     def _is_own_host(self, header: str) -> bool:
-        """Refuse foreign names, through which DNS rebinding would give another site access."""
+        """Return whether a request's Host header is an IP address or one of the console's own names.
+
+        Any other name could be a DNS rebinding attack.
+        """
         try:
             parts = urlsplit(f"//{header}")
             if parts.port != 0 and parts.netloc == header and "@" not in header:

@@ -1,4 +1,4 @@
-"""Describes how the console observes, shows and administers one kind of resource."""
+"""Classes that describe how the web console polls, displays and administers one kind of resource."""
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -13,7 +13,7 @@ from forebay.console.widgets import Cell, Section
 
 
 class Call(NamedTuple):
-    """The context in which a section or an action calls a service."""
+    """The arguments of a page section or action that calls a service: the item, its connection and the form values."""
 
     item: Item
     session: Session
@@ -21,61 +21,85 @@ class Call(NamedTuple):
 
 
 class Download(NamedTuple):
-    """A file to save."""
+    """A file that an action returns for the browser to download."""
 
     name: str
     content: bytes
 
 
 Outcome = str | Sequence[Section] | Download
-"""A confirmation to show on the item's page, content to show below the form, or a file."""
+"""The result of an action: a confirmation text, page sections to show below the form, or a file to download."""
 
 
 @dataclass(frozen=True)
 class Action:
-    """Something that a user can do with an item."""
+    """An operation that a user can run from the page of a resource, such as purging a queue."""
 
     name: str
     label: str
     run: Callable[[Call], Awaitable[Outcome]]
     description: str = ""
-    """Shown above the form. An action without one runs as soon as its button is pressed."""
+    """The help text shown above the action's form. If it is empty, the action runs as soon as its button is pressed."""
     fields: Sequence[Field] = ()
     initial: Callable[[Item], Mapping[str, str]] = lambda _: {}
-    """Initial values of the fields."""
+    """A function that returns the initial values of the form's fields for an item."""
     destructive: bool = False
-    """Whether the user must confirm it by typing the item's name."""
+    """Whether the user must confirm the action by typing the item's name."""
     read_only: bool = False
-    """Whether it changes nothing, and so runs on GET."""
+    """Whether the action changes nothing, and so runs on a GET request."""
     offered: Callable[[Item], bool] = lambda _: True
-    """Whether an observed item's page has a button for it."""
+    """A function that decides whether the page of a resource shows the button for this action.
+
+    It is called with the resource's polled state.
+    """
 
 
 @dataclass(frozen=True)
 class Kind:
-    """A kind of item. A resource kind gets a plain page, unless `KINDS` lists a description of it."""
+    """Describes how the console polls and shows one kind of resource or service part, such as a queue.
+
+    A resource kind without such a description in `KINDS` gets a generic page.
+    """
 
     name: str
     title: str
-    """Plural, for the navigation and tables."""
+    """The kind's plural display name, for the navigation and tables."""
     metrics: Sequence[Metric] = ()
     summary: Sequence[str] = ()
-    """Keys of the one or two metrics that the topology shows."""
+    """Keys of the one or two metrics that are shown in an item's box in the topology diagram."""
     observe: Callable[[Session], Awaitable[Sequence[Item]]] | None = None
-    """For a service: poll it, and return its own item followed by those that it runs."""
+    """A function that polls a service, and returns an `Item` for it and for each of its parts, such as queues.
+
+    Only kinds that are services have this function.
+    """
     owners: Sequence[str] = ()
-    """For a kind that services run: their kinds."""
+    """The kinds of services that contain objects of this kind, such as `Store` for a queue. Empty for a service."""
     derive: Callable[[Resource, Mapping[Ref, Item]], Item] | None = None
-    """For a kind without an API: build its item from the resource and the observed items."""
+    """A function that builds the console `Item` of a resource that cannot be polled itself, such as a Spill.
+
+    It gets the items that were polled from the services.
+    """
     facts: Callable[[Item], Mapping[str, Cell]] = lambda _: {}
-    """Details of an observed item."""
+    """A function that returns the label-value pairs for the Details section of a polled resource's page."""
     tables: Callable[[Item, Snapshot], Iterable[Section]] = lambda *_: ()
-    """Sections that need no call. The item may be unobserved."""
+    """A function that builds sections of a resource's page from polled data, without calling the service.
+
+    It must also handle a resource for which no service has reported any data.
+    """
     queries: Sequence[Callable[[Call], Awaitable[Section]]] = ()
-    """Sections that call the service. Each fails on its own."""
+    """Functions that each call the service to build one section of a resource's page.
+
+    If one fails, the other sections are still shown.
+    """
     actions: Sequence[Action] = ()
     edges: Callable[[Item, Snapshot], Iterable[Edge]] = lambda *_: ()
-    """Paths of messages other than the one from its service."""
+    """A function that returns a resource's connections in the topology diagram.
+
+    It leaves out the arrow from the service that contains the resource.
+    """
     flow: str = ""
-    """Key of the metric that is the rate from its service to it."""
+    """Key of the rate metric that labels this kind's arrows in the topology diagram.
+
+    Such an arrow leads from a service to an object that it contains, such as from a Store to a queue.
+    """
     in_topology: bool = True

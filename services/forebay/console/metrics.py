@@ -14,11 +14,11 @@ class Metric(NamedTuple):
     key: str
     label: str
     chart: str = ""
-    """Title of the chart that draws it; empty for none. The metrics of one chart must have the same unit."""
+    """Title of the chart that draws the metric, or empty for none. The metrics of one chart must have the same unit."""
     unit: str = ""
-    """Empty for a count, `bytes`, `seconds`, `percent`, or `rate` for a counter, which is shown per second."""
+    """The metric's unit: empty for a count, `bytes`, `seconds`, `percent`, or `rate` for a counter shown per second."""
     listed: bool = True
-    """Whether it is a column of lists."""
+    """Whether the metric is a column in the tables that list resources."""
 
 
 class Span(NamedTuple):
@@ -27,17 +27,20 @@ class Span(NamedTuple):
     label: str
     seconds: int
     step: float
-    """Minimum seconds between its samples."""
+    """Minimum number of seconds between two stored metric samples, which is the resolution of this time range."""
 
 
 SPANS = {"5m": Span("5 minutes", 300, 1.5), "1h": Span("1 hour", 3600, 29.0)}
 DEFAULT_SPAN = "5m"
 MAX_GAP_SECONDS = 15.0
-"""A sample that is later than its step by more than this starts a new line."""
+"""Seconds by which a metric sample may be late. After a longer delay, the chart's line is interrupted."""
 
 
 class Track:
-    """The samples of one span, stored flat because there can be thousands of tracks."""
+    """A time series of all metrics of one resource, covering one of the time ranges that charts can show.
+
+    The samples are stored in one flat array to save memory, because there can be thousands of these series.
+    """
 
     def __init__(self, metrics: Sequence[Metric], span: Span) -> None:
         self._metrics = metrics
@@ -46,7 +49,7 @@ class Track:
         self._numbers = array("d")
 
     def add(self, time: float, values: Sequence[float]) -> None:
-        """Add a sample unless the last one is too recent, and drop those that have left the span."""
+        """Add a sample unless the last one is too recent, and drop the samples that are older than the time range."""
         numbers, width = self._numbers, self._width
         if numbers and time < numbers[-width]:  # the clock was set back
             del numbers[:]
@@ -59,7 +62,10 @@ class Track:
         return len(self._numbers) // self._width
 
     def reading(self, index: int, column: int) -> float | None:
-        """Return a gauge's value at a sample, or a counter's rate since the previous one. None means unknown."""
+        """Return one metric's value at the sample `index`, or None if it is unknown.
+
+        For a counter, this is its rate since the previous sample.
+        """
         start = index * self._width
         value = self._numbers[start + 1 + column]
         if self._metrics[column].unit == "rate":
@@ -71,14 +77,17 @@ class Track:
         return None if math.isnan(value) or value < 0 else value
 
     def series(self, columns: Sequence[int]) -> list[Points]:
-        """Return the times, followed by the readings of each column. None interrupts a line."""
+        """Return the data of a chart: a list of sample times, and then a list of values for each metric.
+
+        `columns` holds the indexes of the metrics. Counters are converted to rates. None marks a gap in the chart.
+        """
         rows: list[Points] = []
         for index in range(len(self)):
             time = self._numbers[index * self._width]
             if index and not self._continues(index):
                 rows.append([round(time - 1, 1), *(None for _ in columns)])
             readings = (self.reading(index, column) for column in columns)
-            rows.append([round(time, 1), *(None if each is None else round(each, 3) for each in readings)])
+            rows.append([round(time, 1), *(None if value is None else round(value, 3) for value in readings)])
         return [[row[column] for row in rows] for column in range(len(columns) + 1)]
 
     def _continues(self, index: int) -> bool:
@@ -88,7 +97,10 @@ class Track:
 
 
 class History:
-    """The tracks of one item."""
+    """The recent metric samples of one resource or queue.
+
+    They are kept separately for each time range that charts offer.
+    """
 
     def __init__(self, metrics: Sequence[Metric]) -> None:
         self._metrics = metrics
@@ -96,12 +108,15 @@ class History:
 
     def latest(self, key: str, count: int) -> list[float]:
         """Return up to `count` of the most recent readings of a metric."""
-        column, track = [each.key for each in self._metrics].index(key), self.tracks[DEFAULT_SPAN]
+        column, track = [metric.key for metric in self._metrics].index(key), self.tracks[DEFAULT_SPAN]
         readings = (track.reading(index, column) for index in range(len(track))[-count:])
-        return [each for each in readings if each is not None]
+        return [reading for reading in readings if reading is not None]
 
     def record(self, time: float, values: Mapping[str, float]) -> dict[str, float]:
-        """Add a sample, and return the current gauges and rates that are known."""
+        """Store the metric values of one poll, and return them with the counters converted to rates.
+
+        A counter is left out if its rate is not known yet.
+        """
         row = [values.get(metric.key, math.nan) for metric in self._metrics]
         for track in self.tracks.values():
             track.add(time, row)

@@ -1,4 +1,4 @@
-"""The observed state of an installation, which every page is rendered from."""
+"""The data from which the console renders its pages: the state and problems of all resources."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -14,65 +14,74 @@ WORST_FIRST = (Health.FAILED, Health.WARNING, Health.UNKNOWN, Health.OK, Health.
 
 
 def severity(health: Health) -> int:
-    """Return a sort key that puts the worst health first."""
+    """Return a sort key for a health level. The worst level has the lowest key."""
     return WORST_FIRST.index(health)
 
 
 @dataclass
 class Item:
-    """A resource, or a part of a service that has its own page."""
+    """The displayed state of one thing that has a console page.
+
+    That is either a resource or a part of a service, such as a queue.
+    """
 
     ref: Ref
     health: Health
     state: str
     values: Mapping[str, float] = field(default_factory=dict)
-    """Counters and gauges, by metric key."""
+    """The counter and gauge values from the latest poll of the service, by metric key."""
     data: Any = None
-    """The service's response; None if the item was not observed."""
+    """The status that the service reported for this item, or None if it reported none."""
     problems: list[Problem] = field(default_factory=list)
     owner: Ref | None = None
-    """The service that runs it, unless it is a service itself."""
+    """The service that contains this object, such as the Store of a queue. None for a service itself."""
     label: str = ""
-    """Display name; by default the name."""
+    """The item's display name, which defaults to the name in `ref`."""
     readings: Mapping[str, float] = field(default_factory=dict)
-    """`values`, with the counters converted to rates."""
+    """The metric values to display, by key. Gauges are as in `values`, and counters are converted to rates."""
     history: History | None = None
     resource: Resource | None = None
     spill_backlogs: Sequence[SpillBacklog] = ()
-    """A service's largest backlogs in its Spill."""
+    """The largest message backlogs that this service has moved to its Spill (Redis server)."""
     spill_usage: SpillUsage | None = None
     has_reported_state: bool = False
-    """Whether it is a service whose `state` comes from its own status, as in `forebay status`."""
+    """Whether the item is a service that has reported its own `state`, which is the one that `forebay status` shows."""
 
     def __post_init__(self) -> None:
         self.label = self.label or self.ref.name
 
     @property
     def service(self) -> Ref:
-        """The service that answers calls about it."""
+        """The service to call about this object, such as the Store of a queue.
+
+        For a service, it is the service itself.
+        """
         return self.owner or self.ref
 
     def spec(self, *path: str) -> str:
-        """Return a string from its spec, or an empty string."""
+        """Return the string at a path in the item's spec, or an empty string."""
         return self.resource.text(*path) if self.resource else ""
 
     def report(self, health: Health, reason: str, message: str, remedy: str = "") -> None:
-        """Add a problem."""
+        """Add a warning or an error to the problems that the console shows for this resource."""
         self.problems.append(Problem(self.ref, health, reason, message, remedy))
 
 
 def urgency(item: Item) -> int:
-    """Return a sort key that puts unhealthy items first, and does not change when a healthy one becomes idle."""
+    """Return a key that sorts unhealthy resources first.
+
+    Healthy and idle resources have the same key, so that a row does not move when it becomes idle.
+    """
     return min(severity(item.health), severity(Health.OK))
 
 
 def totals(items: Sequence[Item], metrics: Sequence[Metric]) -> dict[str, float]:
-    """Return the sum of each metric over some items."""
-    return {metric.key: sum(each.values.get(metric.key, 0) for each in items) for metric in metrics}
+    """Add up each metric over the given objects, such as the queues of a Store. Return the sums by metric key."""
+    return {metric.key: sum(item.values.get(metric.key, 0) for item in items) for metric in metrics}
 
 
 class Edge(NamedTuple):
-    """A path of messages in the topology."""
+    """A connection between two resources in the topology diagram, such as a path along which messages flow."""
 
     source: Ref
     target: Ref
@@ -82,17 +91,17 @@ class Edge(NamedTuple):
 
 @dataclass(frozen=True)
 class Snapshot:
-    """All items and problems at one time."""
+    """The state of all resources, service parts and problems of the installation at one time."""
 
     items: Mapping[Ref, Item]
     problems: Sequence[Problem]
-    """The worst first."""
+    """All problems of the installation, the worst first."""
 
     def problems_of_children(self, service: Ref) -> list[Problem]:
         """Return the problems of a service's queues, peers and other parts, the worst first."""
-        children = {each.ref for each in self.items.values() if each.owner == service}
-        return [each for each in self.problems if each.ref in children]
+        children = {item.ref for item in self.items.values() if item.owner == service}
+        return [problem for problem in self.problems if problem.ref in children]
 
     def of(self, kind: str, owner: Ref | None = None) -> list[Item]:
-        """Return the items of a kind, optionally only those of one service."""
-        return [each for each in self.items.values() if each.ref.kind == kind and owner in (None, each.owner)]
+        """Return all displayed objects of one kind, such as queues. With `owner`, return only those in that service."""
+        return [item for item in self.items.values() if item.ref.kind == kind and owner in (None, item.owner)]

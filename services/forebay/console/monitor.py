@@ -1,4 +1,4 @@
-"""Keeps a watcher running for each service while the console is in use."""
+"""Polls each service in its own task while the console is in use."""
 
 import asyncio
 import time
@@ -13,13 +13,13 @@ from forebay.console.watcher import Watcher
 from forebay.runtime.monitoring.status_page import Health
 
 IDLE_SECONDS = 3600.0
-"""Time after the last request at which polling stops."""
+"""Seconds after the last request at which polling stops."""
 FIRST_POLL_SECONDS = 3.0
-"""Maximum time that a request waits for the first results."""
+"""Maximum seconds that a request waits for the first polling results."""
 
 
 class Monitor:
-    """The state of an installation. It calls no service until a page is requested."""
+    """Polls the services of an installation, and provides snapshots. It calls no service until a page is requested."""
 
     def __init__(self, source: Source, kinds: Mapping[str, Kind]) -> None:
         self._source = source
@@ -34,7 +34,7 @@ class Monitor:
 
     @property
     def is_loading(self) -> bool:
-        """Whether the resources have not been listed yet."""
+        """Whether the console is still waiting for its first list of the resources."""
         return not self._listed.is_set()
 
     async def snapshot(self) -> Snapshot:
@@ -52,8 +52,8 @@ class Monitor:
         return build_snapshot(
             self._kinds,
             self._resources,
-            (item for each in watchers for item in each.items),
-            [*self._problems, *(problem for each in watchers for problem in each.problems)],
+            (item for watcher in watchers for item in watcher.items),
+            [*self._problems, *(problem for watcher in watchers for problem in watcher.problems)],
         )
 
     async def close(self) -> None:
@@ -84,7 +84,7 @@ class Monitor:
             # The services may still be reachable, so keep the last list.
             self._problems = [Problem(None, Health.FAILED, "CannotListResources", error.message, error.remedy)]
         services = {name for name, kind in self._kinds.items() if kind.observe}
-        await self._watch({each.ref for each in self._resources if each.ref.kind in services})
+        await self._watch({resource.ref for resource in self._resources if resource.ref.kind in services})
 
     async def _watch(self, services: set[Ref]) -> None:
         for service in sorted(services - self.watchers.keys()):

@@ -1,4 +1,4 @@
-"""Builds the generic parts of pages from the kinds' descriptions."""
+"""Builds the tables, navigation and charts that the console pages of all resource kinds share."""
 
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
@@ -13,7 +13,7 @@ from forebay.runtime.monitoring.status_page import Health
 
 
 class NavEntry(NamedTuple):
-    """A kind in the navigation."""
+    """An entry of the navigation menu: a resource kind, with the number and health of its resources."""
 
     kind: Kind
     total: int
@@ -22,18 +22,21 @@ class NavEntry(NamedTuple):
 
 
 def navigation(snapshot: Snapshot, kinds: Mapping[str, Kind]) -> list[NavEntry]:
-    """Return the kinds that have items, each with its worst health."""
+    """Return the entries of the navigation menu, one for each kind that has resources.
+
+    Each entry shows the worst health among those resources.
+    """
     entries = []
     for kind in kinds.values():
-        if healths := [each.health for each in snapshot.of(kind.name)]:
+        if healths := [item.health for item in snapshot.of(kind.name)]:
             unhealthy = healths.count(Health.FAILED) + healths.count(Health.WARNING)
             entries.append(NavEntry(kind, len(healths), unhealthy, min(set(healths), key=severity)))
     return entries
 
 
 def item_table(kind: Kind, items: Sequence[Item], *, with_owner: bool = False) -> Table:
-    """Return the list of a kind's items, the unhealthy ones first."""
-    metrics = [each for each in kind.metrics if each.listed]
+    """Return a table of resources of one kind, with their state and metrics. Unhealthy ones come first."""
+    metrics = [metric for metric in kind.metrics if metric.listed]
     owner = [" or ".join(kind.owners)] if with_owner and kind.owners else []
     namespace = ["Namespace"] if _spans_namespaces(items) else []
     rows: list[list[Cell]] = [
@@ -42,30 +45,30 @@ def item_table(kind: Kind, items: Sequence[Item], *, with_owner: bool = False) -
             *(item.ref.namespace for _ in namespace),
             *(Link(item.service.name, item_url(item.service)) for _ in owner),
             badge_of(item),
-            *(Number(item.readings.get(each.key), each.unit) for each in metrics),
+            *(Number(item.readings.get(metric.key), metric.unit) for metric in metrics),
         ]
         for item in sorted(items, key=urgency)
     ]
-    return Table(kind.title, ["Name", *namespace, *owner, "State", *(f">{each.label}" for each in metrics)], rows)
+    return Table(kind.title, ["Name", *namespace, *owner, "State", *(f">{m.label}" for m in metrics)], rows)
 
 
 def all_items_table(snapshot: Snapshot) -> Table:
-    """Return the list of all items."""
+    """Return the table for the search page, which lists all resources and service parts, such as queues."""
     items = sorted(snapshot.items.values(), key=urgency)
-    rows: list[list[Cell]] = [[link_to(each), each.ref.kind, each.ref.namespace, badge_of(each)] for each in items]
+    rows: list[list[Cell]] = [[link_to(item), item.ref.kind, item.ref.namespace, badge_of(item)] for item in items]
     return Table("Resources", ["Name", "Kind", "Namespace", "State"], rows)
 
 
 def problem_table(snapshot: Snapshot) -> Table:
-    """Return the list of all problems."""
+    """Return a table of the warnings and errors of all resources, with their remedies."""
     rows: list[list[Cell]] = [
         [
-            subject(each, snapshot),
-            Badge(each.reason, each.health),
-            each.message,
-            f"{each.remedy} {each.snippet}".strip(),
+            subject(problem, snapshot),
+            Badge(problem.reason, problem.health),
+            problem.message,
+            f"{problem.remedy} {problem.snippet}".strip(),
         ]
-        for each in snapshot.problems
+        for problem in snapshot.problems
     ]
     return Table("Problems", ["Resource", "Reason", "Message", "Remedy"], rows, "No problems.")
 
@@ -80,40 +83,43 @@ def subject(problem: Problem, snapshot: Snapshot) -> Cell:
 
 
 def item_sections(item: Item, snapshot: Snapshot, kinds: Mapping[str, Kind]) -> list[Section]:
-    """Return the tables of an item's children, and its own that need no call."""
-    children = [each for each in kinds.values() if item.ref.kind in each.owners]
-    lists = [item_table(each, items) for each in children if (items := snapshot.of(each.name, item.ref))]
+    """Return the sections of a resource's page that are built from polled data, without a new call.
+
+    Tables of the objects that it contains, such as a Store's queues, come first.
+    """
+    children = [kind for kind in kinds.values() if item.ref.kind in kind.owners]
+    lists = [item_table(kind, items) for kind in children if (items := snapshot.of(kind.name, item.ref))]
     return [*lists, *kinds[item.ref.kind].tables(item, snapshot)]
 
 
 def item_details(item: Item, kind: Kind) -> list[Section]:
-    """Return an item's facts and, in a cluster, its pods and conditions."""
+    """Return the Details section of a resource's page. In Kubernetes, also return tables of its pods and conditions."""
     sections: list[Section] = []
     if item.data is not None and (facts := kind.facts(item)):
         sections.append(Facts("Details", facts))
     if item.resource and item.resource.pods:
         pods: list[list[Cell]] = [
-            [each.name, Badge(each.phase, Health.OK if each.ready else Health.FAILED), each.restarts]
-            for each in item.resource.pods
+            [pod.name, Badge(pod.phase, Health.OK if pod.ready else Health.FAILED), pod.restarts]
+            for pod in item.resource.pods
         ]
         sections.append(Table("Pods", ["Pod", "State", ">Restarts"], pods))
     if item.resource and (conditions := item.resource.status.get("conditions")):
-        rows = [[each.get(key, "") for key in ("type", "status", "reason", "message")] for each in conditions]
+        rows = [[entry.get(key, "") for key in ("type", "status", "reason", "message")] for entry in conditions]
         sections.append(Table("Conditions", ["Type", "Status", "Reason", "Message"], rows))
     return sections
 
 
 def charts(kind: Kind, history: History, span: str, now: float) -> list[dict[str, Any]]:
-    """Return the data of an item's charts, for the script that draws them."""
+    """Return the titles, labels and data series of a page's metric charts, for the browser script to draw."""
     found = []
-    for title in dict.fromkeys(each.chart for each in kind.metrics if each.chart):
-        metrics = {column: each for column, each in enumerate(kind.metrics) if each.chart == title}
+    for title in dict.fromkeys(metric.chart for metric in kind.metrics if metric.chart):
+        metrics = {column: metric for column, metric in enumerate(kind.metrics) if metric.chart == title}
         series = history.tracks[span].series([*metrics])
         found.append(
             {
                 "title": title,
                 "unit": next(iter(metrics.values())).unit,
-                "labels": [each.label for each in metrics.values()],
+                "labels": [metric.label for metric in metrics.values()],
                 # The axis grows with the history, so that the first minutes are not squeezed into a corner.
                 "range": [min([now - SPANS[span].seconds / 5, *filter(None, series[0][:1])]), now],
                 "series": series,
@@ -123,4 +129,4 @@ def charts(kind: Kind, history: History, span: str, now: float) -> list[dict[str
 
 
 def _spans_namespaces(items: Sequence[Item]) -> bool:
-    return len({each.ref.namespace for each in items}) > 1
+    return len({item.ref.namespace for item in items}) > 1

@@ -28,7 +28,7 @@ class Asset(NamedTuple):
     content: bytes
     content_type: str
     url: str
-    """It includes a digest, so that the file can be cached."""
+    """The file's URL, which includes a digest of the content so that browsers can cache it."""
 
 
 def load_assets() -> dict[str, Asset]:

@@ -1,4 +1,4 @@
-"""The console's HTTP listener. It imports the site at the first authenticated request, to keep start-up fast."""
+"""The console's HTTP server. To start quickly, it imports the page code only at the first authenticated request."""
 
 import os
 from collections.abc import Callable, Collection
@@ -39,7 +39,9 @@ class ConsoleServer(Closing):
         self._runner = HttpRunner(application, "console", shutdown_timeout=1.0)
 
     async def start(self, reserved: Collection[int] = ()) -> str:
-        """Listen, and return the URL with the token. If the port is busy or `reserved`, a free one is used.
+        """Start listening, and return the console's URL, which includes the login token.
+
+        If the configured port is busy or listed in `reserved`, a free port is used.
 
         Raises `AddressError` if the host cannot be bound at all.
         """

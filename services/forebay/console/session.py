@@ -1,4 +1,4 @@
-"""Holds the clients of one service, and turns failed calls into problems."""
+"""Holds the console's gRPC clients for one service, and converts failed calls to problems for display."""
 
 import json
 from collections.abc import AsyncIterable, Awaitable, Callable, Mapping
@@ -21,14 +21,14 @@ DENIED = "AccessDenied"
 
 
 class Client(Protocol):
-    """A client class of `forebay.client`."""
+    """The interface that the console needs from the gRPC client classes of `forebay.client`."""
 
     @classmethod
     def connect(cls, address: str, tls: Path | None = None) -> Self:
-        """Create a client."""
+        """Create a gRPC client for the service at `address`."""
 
     async def close(self) -> None:
-        """Close its connections."""
+        """Close the client's connections to the service."""
 
 
 C = TypeVar("C", bound=Client)
@@ -36,19 +36,23 @@ Factory = Callable[[str, Path | None], Any]
 
 
 class Session(Closing):
-    """The connections to one service."""
+    """The gRPC clients through which the console calls one service, and the errors of their calls."""
 
     def __init__(self, service: Ref, endpoint: Endpoint, factories: Mapping[type, Factory] | None = None) -> None:
-        """`factories` replace the `connect` of client classes."""
+        """Create a session for a service.
+
+        `factories` maps a client class to a function that creates the client. That function is used instead of the
+        class's `connect` method.
+        """
         self._factories = factories or {}
         self.service = service
         self.endpoint = endpoint
         self.errors: list[ServiceError] = []
-        """The failures that `attempt` has caught."""
+        """The errors of failed service calls. `attempt` adds them, and `take_problems` removes them for display."""
         self._clients: dict[type, Any] = {}
 
     def client(self, kind: type[C]) -> C:
-        """Return the client of a class."""
+        """Return this session's gRPC client of the class `kind`. The client is created on first use."""
         if kind not in self._clients:
             connect = self._factories.get(kind, kind.connect)
             self._clients[kind] = connect(self.endpoint.address, self.endpoint.tls)
@@ -66,20 +70,26 @@ class Session(Closing):
             return None
 
     def take_problems(self) -> list[Problem]:
-        """Return and forget the recorded errors. All denials become one problem."""
+        """Return the errors of recent service calls as `Problem` objects for display, and forget them.
+
+        All permission errors are combined into one.
+        """
         errors, self.errors = self.errors, []
-        denied = [each for each in errors if is_denial(each)]
-        others = [self.explain(each) for each in errors if not is_denial(each)]
+        denied = [error for error in errors if is_denial(error)]
+        others = [self.explain(error) for error in errors if not is_denial(error)]
         return [self._denial(denied), *others] if denied else others
 
     def explain(self, error: ForebayError) -> Problem:
-        """Describe a failed call."""
+        """Convert the error of a failed service call to a `Problem` for display.
+
+        If permission was denied, it suggests an access rule to add.
+        """
         if isinstance(error, ServiceError) and is_denial(error):
             return self._denial([error])
         return describe(self.service, error)
 
     def _denial(self, errors: list[ServiceError]) -> Problem:
-        methods = sorted({each.facts["method"].rpartition(".")[2] for each in errors})
+        methods = sorted({error.facts["method"].rpartition(".")[2] for error in errors})
         principal = self.endpoint.principal or "*"
         return Problem(
             self.service,
@@ -97,12 +107,12 @@ class Session(Closing):
 
 
 def is_denial(error: ServiceError) -> bool:
-    """Return whether an access rule would have allowed the call."""
+    """Return whether a call was denied for lack of an access rule."""
     return isinstance(error, PermissionDeniedError) and "method" in error.facts
 
 
 def describe(ref: Ref | None, error: ForebayError) -> Problem:
-    """Convert an error to a problem."""
+    """Convert an exception to a `Problem` that the console shows for the resource `ref`."""
     message = str(error)
     if isinstance(error, ServiceError):
         details = [f"{field}: {text}" for field, text in error.violations if text not in message]

@@ -1,4 +1,4 @@
-"""Routes and answers the console's authenticated requests."""
+"""Maps the console's URLs to pages and actions. Requests are authenticated before they get here."""
 
 import asyncio
 import secrets
@@ -45,15 +45,19 @@ class ConsoleSite:
         self._templates = make_environment()
         self._templates.globals |= {"assets": self._assets, "installation": source.title, "csrf": csrf_token}
         self._notices: dict[str, str] = {}
-        """Confirmations by a random ID, so that a link cannot make the console show arbitrary text."""
+        """The confirmation messages of recent user actions, keyed by a random ID.
+
+        The URL of the page that shows a message contains only the ID. A crafted link therefore cannot make the console
+        show arbitrary text.
+        """
 
     async def close(self) -> None:
         """Stop polling."""
         await self._monitor.close()
 
     async def handle(self, request: web.Request) -> web.StreamResponse:
-        """Answer a request that has passed the guard."""
-        path = [each for each in request.rel_url.parts[1:] if each]
+        """Answer an authenticated HTTP request with a page, a static file or the result of an action."""
+        path = [part for part in request.rel_url.parts[1:] if part]
         if request.method not in ("GET", "HEAD") and not (request.method == "POST" and len(path) == 5):
             raise web.HTTPMethodNotAllowed(request.method, ["GET", "HEAD"])
         if len(path) == 2 and path[0] == "static" and (asset := self._assets.get(path[1])):
@@ -73,14 +77,14 @@ class ConsoleSite:
             case ["r", kind, namespace, name, *rest] if item := snapshot.items.get(Ref(kind, namespace, name)):
                 if not rest:
                     return await self._item_page(request, snapshot, item)
-                if action := next((each for each in KINDS[kind].actions if [each.name] == rest), None):
+                if action := next((known for known in KINDS[kind].actions if [known.name] == rest), None):
                     return await self._action_page(request, snapshot, item, action)
         return self._render(request, snapshot, "missing", HTTPStatus.NOT_FOUND)
 
     async def _item_page(self, request: web.Request, snapshot: Snapshot, item: Item) -> web.Response:
         kind = KINDS[item.ref.kind]
         queries = kind.queries if item.data is not None else ()
-        answers = await asyncio.gather(*(self._call(item, each, {}, read_only=True) for each in queries))
+        answers = await asyncio.gather(*(self._call(item, query, {}, read_only=True) for query in queries))
         span = request.query["span"] if request.query.get("span") in SPANS else DEFAULT_SPAN
         return self._render(
             request,
@@ -88,7 +92,7 @@ class ConsoleSite:
             "item",
             item=item,
             kind=kind,
-            actions=[each for each in kind.actions if item.data is not None and each.offered(item)],
+            actions=[action for action in kind.actions if item.data is not None and action.offered(item)],
             charts=pages.charts(kind, item.history, span, time.time()) if item.history else [],
             spans=SPANS,
             span=span,
@@ -99,7 +103,7 @@ class ConsoleSite:
     async def _action_page(self, request: web.Request, snapshot: Snapshot, item: Item, action: Action) -> web.Response:
         is_post = request.method == "POST"
         submitted = await request.post() if is_post else request.query
-        values = {**action.initial(item), **{key: each for key, each in submitted.items() if isinstance(each, str)}}
+        values = {**action.initial(item), **{key: text for key, text in submitted.items() if isinstance(text, str)}}
         outcome: Outcome | Problem = []
         if action.read_only:
             outcome = await self._call(item, action.run, values, read_only=True)
@@ -128,7 +132,10 @@ class ConsoleSite:
     async def _call(
         self, item: Item, work: Callable[[Call], Awaitable[T]], values: Mapping[str, str], *, read_only: bool
     ) -> T | Problem:
-        """Run something that calls an item's service, and return its result or the reason that it failed."""
+        """Run the query or action `work` against the service that hosts `item`, with a timeout.
+
+        Return its result, or a `Problem` that describes the failure.
+        """
         timeout = QUERY_TIMEOUT if read_only else ACTION_TIMEOUT
         remedy = "" if read_only else UNKNOWN_OUTCOME
         watcher = self._monitor.watchers.get(item.service)
@@ -148,7 +155,7 @@ class ConsoleSite:
             return describe(item.service, error)
 
     async def _confirm(self, item: Item, notice: str) -> str:
-        """Return the URL of the page that shows an action's effect and its confirmation."""
+        """Store an action's confirmation text, and return the URL of the page that shows it."""
         if watcher := self._monitor.watchers.get(item.service):
             await watcher.refresh()
         key = secrets.token_hex(6)

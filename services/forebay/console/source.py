@@ -11,7 +11,10 @@ from forebay.runtime.errors import ForebayError
 from forebay.runtime.monitoring.status_page import Health
 
 SEPARATOR = ":"
-"""Joins a service's name and the name of a part of it. Resource names cannot contain it."""
+"""The character that joins a service's name to the name of an object in it, as in `node:subscription`.
+
+Resource names cannot contain it.
+"""
 
 
 class ConsoleError(ForebayError):
@@ -24,23 +27,26 @@ class ConsoleError(ForebayError):
 
 
 class Ref(NamedTuple):
-    """Identifies something that has a page."""
+    """Identifies a resource or a part of a service, such as a queue, that has a page in the console."""
 
     kind: str
     namespace: str
     name: str
 
     def sibling(self, kind: str, name: str) -> "Ref":
-        """Return a reference in the same namespace."""
+        """Return a reference to another resource in the same namespace."""
         return Ref(kind, self.namespace, name)
 
     def part(self, kind: str, name: str) -> "Ref":
-        """Return a reference to something whose name is unique only within this service."""
+        """Return a reference to a part of this service, such as a queue.
+
+        A part's name is unique only within its service.
+        """
         return self.sibling(kind, f"{self.name}{SEPARATOR}{name}")
 
 
 class Problem(NamedTuple):
-    """Something that needs attention."""
+    """A warning or an error that the console shows, with the affected resource and a suggested remedy."""
 
     ref: Ref | None
     """The affected resource; None if it is the console itself."""
@@ -49,7 +55,7 @@ class Problem(NamedTuple):
     message: str
     remedy: str = ""
     snippet: str = ""
-    """A command or manifest fragment that goes with the remedy."""
+    """A command or a piece of a manifest that the user can copy to fix the problem."""
 
 
 class Pod(NamedTuple):
@@ -68,13 +74,16 @@ class Resource:
     ref: Ref
     spec: Mapping[str, Any]
     status: Mapping[str, Any] = field(default_factory=dict)
-    """As written by the operator; empty without one."""
+    """The resource's status as the operator wrote it, or empty without an operator."""
     problems: Sequence[Problem] = ()
     pods: Sequence[Pod] = ()
 
     @property
     def parent(self) -> Ref:
-        """Its service or target, which may not exist."""
+        """The resource that this one refers to, such as a StoreQueue's Store or a Compaction's target.
+
+        It may not exist.
+        """
         parent = RESOURCE_KINDS[self.ref.kind].parent_of(self.spec)
         return Ref(parent.kind, parent.namespace or self.ref.namespace, parent.name)
 
@@ -104,13 +113,13 @@ class Source(Protocol):
 
     title: str
     interval: float
-    """Seconds between calls of `resources`, and between attempts to connect."""
+    """Seconds between two listings of the resources. It is also the delay between attempts to connect to a service."""
 
     async def resources(self) -> Sequence[Resource]:
         """Return all resources. Raises `ConsoleError`."""
 
     def connect(self, service: Ref) -> AbstractAsyncContextManager[Endpoint]:
-        """Make a service reachable for the block. Raises `ConsoleError`."""
+        """Return a context manager that yields an endpoint for a service. Raises `ConsoleError`."""
 
     def diagnose(self, service: Ref) -> str:
         """Return the remedy for an unreachable service."""

@@ -28,7 +28,10 @@ OUTAGES = frozenset(
     | {"ForwarderDisabled", "ForwarderUnavailable", "NotReached", "LoginRefused", "PeerUnreachable"}
     | {"SourceFailing", "DestinationFailing", "MessageUndeliverable"}
 )
-"""Degradations that stop messages. The others are warnings."""
+"""The reasons in a service's status that mean that messages have stopped flowing.
+
+The console shows these as failures, and all other reasons as warnings.
+"""
 REMEDIES = {
     "CatalogUnsaved": "Free space on the volume.",
     "CatchingUp": "Wait until it is in sync.",
@@ -52,13 +55,16 @@ REMEDIES = {
     "SourceFailing": "Check the source. The shovel retries by itself.",
     "SpillUnavailable": "Check that Redis is running, is reachable and has free memory.",
 }
-"""For the degradations whose messages give only the cause."""
+"""Advice to show for a problem, by its reason. It covers the problems whose own message has no remedy."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class Watcher:
-    """The latest items of one service, and their history. Each service has its own, so that none delays another."""
+    """Polls one service, and keeps the latest state and metric history of the service and its parts.
+
+    Each service has its own watcher, so that a slow service does not delay the others.
+    """
 
     def __init__(self, service: Ref, source: Source, kinds: Mapping[str, Kind]) -> None:
         self._service = service
@@ -68,9 +74,12 @@ class Watcher:
         self._polling = asyncio.Lock()
         self.items: Sequence[Item] = [Item(service, Health.UNKNOWN, "connecting")]
         self.problems: Sequence[Problem] = ()
-        """What the service reports, also about resources that it does not run."""
+        """The warnings and errors that the service reports.
+
+        They include errors about resources that it has not applied.
+        """
         self.attempted = asyncio.Event()
-        """Set once the first poll has succeeded or failed."""
+        """An event that is set once the first poll has succeeded or failed."""
 
     async def run(self) -> None:
         """Poll until cancelled. Reconnect after a failure, since the pod or the certificate may have changed."""
@@ -91,14 +100,21 @@ class Watcher:
             await asyncio.sleep(self._source.interval)
 
     async def refresh(self) -> None:
-        """Poll now, to show the effect of an action. A failure is left to the periodic poll."""
+        """Poll the service immediately, so that the page shows the effect of a user's action.
+
+        Errors are ignored here, because the periodic poll handles them.
+        """
         if self._session:
             with suppress(TimeoutError, ForebayError):
                 await self._poll(self._session)
 
     @asynccontextmanager
     async def session(self, *, shared: bool) -> AsyncIterator[Session]:
-        """Yield a session. One that is not shared ends with the block, so that no call is retried afterwards."""
+        """Yield a session for calling the service.
+
+        With `shared`, it is the polling session. Otherwise it is a new one that is closed after the block, so that its
+        calls cannot be retried later.
+        """
         if self._session is None:
             raise ConsoleError(
                 f"{self._service.kind} {self._service.name} is unreachable", self._source.diagnose(self._service)
@@ -141,10 +157,10 @@ class Watcher:
         own.problems += failures
         if status:
             adopt_state(own, status)
-            own.spill_backlogs = [SpillBacklog(each.name, each.memory_bytes) for each in status.spill_backlogs]
+            own.spill_backlogs = [SpillBacklog(b.name, b.memory_bytes) for b in status.spill_backlogs]
             own.spill_usage = reported_spill_usage(status)
         if own.data is None and (not status or own.state == READY):
-            denied = any(each.reason == DENIED for each in failures)
+            denied = any(failure.reason == DENIED for failure in failures)
             own.health, own.state = Health.UNKNOWN, "access denied" if denied else UNKNOWN
             own.has_reported_state = False
         for child in children:
@@ -152,7 +168,7 @@ class Watcher:
         self._record(items)
 
     def _record(self, items: Sequence[Item]) -> None:
-        now, histories = time.time(), {each.ref: each.history for each in self.items}
+        now, histories = time.time(), {item.ref: item.history for item in self.items}
         for item in items:
             item.history = histories.get(item.ref) or History(self._kinds[item.ref.kind].metrics)
             item.readings = item.history.record(now, item.values)
@@ -160,10 +176,13 @@ class Watcher:
         self.attempted.set()
 
     def _unobserved(self) -> list[Item]:
-        """Return the known items with their history, but without their outdated numbers."""
+        """Return what the console shows for the service and its parts while it cannot be polled.
+
+        Each keeps its metric history, but has the state "unknown" and no current values.
+        """
         return [
-            Item(each.ref, Health.UNKNOWN, UNKNOWN, owner=each.owner, label=each.label, history=each.history)
-            for each in self.items
+            Item(item.ref, Health.UNKNOWN, UNKNOWN, owner=item.owner, label=item.label, history=item.history)
+            for item in self.items
         ]
 
     def _fail(self, message: str, remedy: str = "") -> None:
@@ -175,37 +194,43 @@ class Watcher:
 
 
 def adopt_state(service: Item, status: config_pb2.GetStatusResponse) -> None:
-    """Give a service's item the state that `forebay status` would print, and the color that goes with it."""
+    """Set a service's displayed state and health color from its status response.
+
+    The state is the same word that `forebay status` prints.
+    """
     service.state = state_of(status)
     service.has_reported_state = True
     if service.state != READY:
-        is_outage = not status.ready or any(each.reason in OUTAGES for each in status.degradations)
+        is_outage = not status.ready or any(found.reason in OUTAGES for found in status.degradations)
         service.health = Health.FAILED if is_outage else Health.WARNING
     elif service.health is not Health.IDLE:
         service.health = Health.OK
 
 
 def status_problems(service: Ref, status: config_pb2.GetStatusResponse) -> list[Problem]:
-    """Return the degradations, the warnings and the refused resources that a service reports."""
+    """Convert a service's status response to the problems that the console shows.
+
+    They cover its current faults, its warnings, and the resources that it refused to apply.
+    """
     found = [
         Problem(
-            service.sibling(each.kind, each.name) if each.kind not in ("", service.kind) else service,
-            Health.FAILED if each.reason in OUTAGES else Health.WARNING,
-            each.reason,
-            each.message,
-            REMEDIES.get(each.reason, ""),
+            service.sibling(entry.kind, entry.name) if entry.kind not in ("", service.kind) else service,
+            Health.FAILED if entry.reason in OUTAGES else Health.WARNING,
+            entry.reason,
+            entry.message,
+            REMEDIES.get(entry.reason, ""),
         )
-        for each in (*status.degradations, *status.warnings)
+        for entry in (*status.degradations, *status.warnings)
     ]
     found += [
         Problem(
-            Ref(each.kind, each.namespace, each.name),
+            Ref(resource.kind, resource.namespace, resource.name),
             Health.WARNING,
             "NotApplied",
-            "; ".join(f"{violation.field}: {violation.description}" for violation in each.violations),
+            "; ".join(f"{violation.field}: {violation.description}" for violation in resource.violations),
             "Correct the manifest and apply it again. The last valid version, if any, stays in effect.",
         )
-        for each in status.resources
-        if not each.applied
+        for resource in status.resources
+        if not resource.applied
     ]
     return found

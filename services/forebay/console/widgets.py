@@ -16,7 +16,7 @@ MAX_ROWS = 2000
 
 
 class Number(NamedTuple):
-    """A number with its unit; see `Metric.unit`."""
+    """A number to display, with its unit: `bytes`, `seconds`, `percent`, `rate`, or empty for a count."""
 
     value: float | None
     unit: str = ""
@@ -53,7 +53,7 @@ def link_to(item: Item) -> Link:
 
 
 def badge_of(item: Item) -> Badge:
-    """Return an item's state."""
+    """Return a colored label for a resource. Its text is the resource's state, and its color shows the health."""
     return Badge(item.state, item.health)
 
 
@@ -64,7 +64,7 @@ class TablePage(NamedTuple):
     search: str
     matches: int
     column: int | None
-    """The column that it is sorted by."""
+    """Index of the column by which the table is sorted, or None."""
     descending: bool
     number: int
     pages: int
@@ -79,13 +79,17 @@ class Table:
     rows: Sequence[Sequence[Cell]]
     empty: str = "None."
     limit: int | None = None
-    """The number of rows at which fetching stopped, if the listing is paged."""
+    """The maximum number of rows that were fetched, if the table shows a paged listing. Otherwise None."""
     interactive: bool = True
-    """False for the result of a form, which a link cannot repeat. All its rows are shown."""
+    """Whether the table can be searched, sorted and paged. Otherwise, all its rows are shown.
+
+    It is false for a table that results from a POST request. Sorting and paging use links, and a link cannot submit the
+    form again.
+    """
 
     @property
     def key(self) -> str:
-        """The prefix of its query parameters."""
+        """The prefix of the URL query parameters that search, sort and page this table."""
         return self.title.lower().replace(" ", "-")
 
     def page(self, query: Mapping[str, str]) -> TablePage:
@@ -122,7 +126,7 @@ def _sort_key(cell: Cell) -> tuple[float, str]:
 
 
 class Facts(NamedTuple):
-    """Labeled values. Empty ones are omitted."""
+    """A page section that shows label-value pairs. Pairs with an empty value are omitted."""
 
     title: str
     values: Mapping[str, Cell]
@@ -134,7 +138,7 @@ def counter_facts(counters: object, names: Iterable[str]) -> dict[str, Cell]:
 
 
 class Message(NamedTuple):
-    """One browsed message."""
+    """One message of a queue, formatted for the page on which users browse the queue."""
 
     position: int
     address: str
@@ -142,13 +146,13 @@ class Message(NamedTuple):
     preview: str
     body: str
     note: str
-    """How `body` differs from the message's body."""
+    """A remark on how the displayed `body` differs from the real one, such as being truncated or in hex."""
     facts: Mapping[str, Cell]
     download: str
 
 
 class Messages(NamedTuple):
-    """One page of browsed messages."""
+    """One page of a queue's messages, formatted for display, with the URL of the next page."""
 
     messages: Sequence[Message]
     next_url: str

@@ -16,10 +16,10 @@ BLOCKED = {pb.FORWARDER_CONDITION_DISABLED: Health.FAILED, pb.FORWARDER_CONDITIO
 
 
 async def observe(session: Session) -> list[Item]:
-    """Poll an Announcer."""
+    """Fetch an Announcer's status, and return the display state of the Announcer and of each forwarder."""
     client = session.client(AnnouncerClient)
     listed = await session.attempt(client.forwarders())
-    forwarders = [forwarder_item(session.service, each) for each in listed or ()]
+    forwarders = [forwarder_item(session.service, status) for status in listed or ()]
     values = {} if listed is None else totals(forwarders, RATES)
     if queue := await session.attempt(client.queue()):
         values |= {"swarms": queue.swarms, "peers": queue.peers, "queued": queue.depth}
@@ -28,7 +28,10 @@ async def observe(session: Session) -> list[Item]:
 
 
 def forwarder_item(announcer: Ref, status: pb.Forwarder) -> Item:
-    """Convert a forwarder's status. Once it is blocked, its problem arrives as a degradation of the Announcer."""
+    """Convert a forwarder's gRPC status to the state and metrics that the console shows.
+
+    It adds no problem for a blocked forwarder, because the Announcer reports that separately.
+    """
     values: dict[str, float] = {"answers": status.answers, "errors": status.errors, "held": status.held}
     if status.HasField("mean_response"):
         values["response"] = status.mean_response
@@ -39,7 +42,7 @@ def forwarder_item(announcer: Ref, status: pb.Forwarder) -> Item:
 
 
 def announcer_facts(item: Item) -> dict[str, Cell]:
-    """Return the state of the job queue."""
+    """Return the details for an Announcer's page: the workers and counters of its forwarding queue."""
     queue: pb.GetQueueResponse = item.data
     return {
         "Workers": f"{queue.workers:,} of {queue.max_workers:,}",
@@ -52,7 +55,7 @@ def announcer_facts(item: Item) -> dict[str, Cell]:
 
 
 def forwarder_facts(item: Item) -> dict[str, Cell]:
-    """Return a forwarder's last success and last error."""
+    """Return the details for a Forwarder's page, such as its tracker's last response and last error."""
     status: pb.Forwarder = item.data
     return {
         "Tracker": Code(status.tracker),
@@ -71,8 +74,8 @@ def forwarder_facts(item: Item) -> dict[str, Cell]:
 async def swarms(call: Call) -> Table:
     """List an Announcer's swarms."""
     rows: list[list[Cell]] = [
-        [Code(each.info_hash.hex()), each.complete, each.incomplete, each.downloaded]
-        for each in await first(call.session.client(AnnouncerClient).swarms(), MAX_ROWS)
+        [Code(swarm.info_hash.hex()), swarm.complete, swarm.incomplete, swarm.downloaded]
+        for swarm in await first(call.session.client(AnnouncerClient).swarms(), MAX_ROWS)
     ]
     return Table("Swarms", ["Info hash", ">Seeders", ">Leechers", ">Completed"], rows, limit=MAX_ROWS)
 

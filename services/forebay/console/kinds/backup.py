@@ -11,7 +11,7 @@ from forebay.runtime.monitoring.status_page import Health
 
 
 def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
-    """Return a ScheduledBackup's item, which has the state of its last run."""
+    """Build the console's view of a ScheduledBackup. Its state and health are those of the last backup run."""
     run = resource.status.get("lastRun")
     state, health = run_state(run) if run else Badge("no runs", Health.IDLE)
     item = Item(resource.ref, health, state, data=resource.status)
@@ -37,7 +37,7 @@ def facts(item: Item) -> dict[str, Cell]:
 
 
 def tables(item: Item, snapshot: Snapshot) -> Iterator[Table]:
-    """Yield the runs."""
+    """Yield the table of a ScheduledBackup's runs."""
     yield run_table("Runs", item.data, "None.")
 
 

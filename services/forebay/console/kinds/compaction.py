@@ -1,4 +1,4 @@
-"""The Compaction and its Spark runs, as the operator or `forebay up` reports them."""
+"""Console pages for a Compaction and its Spark runs. The data comes from the operator or `forebay up`."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -20,14 +20,18 @@ NO_OPERATOR = "Without a cluster, only continuous archives and thresholds of com
 
 
 def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
-    """Return a Compaction's item, which has the state of its last run."""
+    """Build the console's view of a Compaction. Its state and health are those of the last Spark run."""
     run = resource.status.get("lastRun")
     state, health = run_state(run) if run else Badge("no runs", Health.IDLE)
     item = Item(resource.ref, health, state, data=resource.status)
     # The operator reports these in conditions.
     if run and "conditions" not in resource.status:
         archive = resource.status.get("archive", {})
-        errors = [run.get("message"), archive.get("error"), *(each.get("error") for each in archive.get("queues", ()))]
+        errors = [
+            run.get("message"),
+            archive.get("error"),
+            *(queue.get("error") for queue in archive.get("queues", ())),
+        ]
         if error := next(filter(None, errors), None):
             reason = "RunFailed" if run.get("trigger") == "Threshold" else "ArchiveFailing"
             item.report(Health.WARNING, reason, error, "See the log of `forebay up`.")
@@ -63,11 +67,11 @@ def facts(item: Item) -> dict[str, Cell]:
 
 
 def tables(item: Item, snapshot: Snapshot) -> Iterator[Table]:
-    """Yield the queues of a continuous archive, the backlogs that were compacted last, and the runs."""
+    """Yield a Compaction's tables: its archived queues, the largest backlogs of its last run, and its runs."""
     if queues := item.data.get("archive", {}).get("queues"):
         rows: list[list[Cell]] = [
-            [each["store"], each["queue"], Number(each.get("lag")), each.get("lastCommit", ""), each.get("error", "")]
-            for each in queues
+            [row["store"], row["queue"], Number(row.get("lag")), row.get("lastCommit", ""), row.get("error", "")]
+            for row in queues
         ]
         yield Table("Archived queues", ["Store", "Queue", ">Lag", "Last commit", "Error"], rows)
     if sizes := stored_bytes_by_backlog(item.data.get("lastRun", {}).get("figures", {})):
@@ -77,7 +81,7 @@ def tables(item: Item, snapshot: Snapshot) -> Iterator[Table]:
 
 
 def run_table(title: str, status: Mapping[str, Any], empty: str) -> Table:
-    """Return the runs in a status, newest first."""
+    """Return a table of the job runs in a resource's status, newest first. `empty` is shown if there are none."""
     rows: list[list[Cell]] = [
         [
             *(run["name"], run_state(run), run["trigger"], run.get("started", ""), run.get("ended", "")),
@@ -97,11 +101,14 @@ def _statistics(run: Mapping[str, Any]) -> str:
 
 
 def edges(item: Item, snapshot: Snapshot) -> Iterator[Edge]:
-    """Yield the edges between a Compaction and its target, and any other Store that it archives."""
+    """Yield the lines that connect a Compaction to other resources in the topology diagram.
+
+    They lead to its target, and to each additional Store that it archives.
+    """
     namespace = item.spec("targetRef", "namespace") or item.ref.namespace
     target = Ref(item.spec("targetRef", "kind"), namespace, item.spec("targetRef", "name"))
     yield Edge(target, item.ref, directed=False)
-    for store in sorted({each["store"] for each in item.data.get("archive", {}).get("queues", ())} - {target.name}):
+    for store in sorted({row["store"] for row in item.data.get("archive", {}).get("queues", ())} - {target.name}):
         yield Edge(item.ref.sibling("Store", store), item.ref, directed=False)
 
 

@@ -1,4 +1,4 @@
-"""The ConduitNode and its durable subscriptions."""
+"""Console pages for a ConduitNode and its durable subscriptions."""
 
 from collections.abc import Iterator
 
@@ -21,7 +21,7 @@ URI = Field("uri", "URI", "For example /plant/press/force.", required=True)
 
 
 async def observe(session: Session) -> list[Item]:
-    """Poll a ConduitNode."""
+    """Fetch a ConduitNode's status, and return the display state of the node and its durable subscriptions."""
     client = session.client(ConduitClient)
     status = await session.attempt(client.node())
     own = Item(session.service, Health.OK, "running", {}, status)
@@ -30,16 +30,19 @@ async def observe(session: Session) -> list[Item]:
             "published": status.published,
             "delivered": status.delivered,
             "undelivered": status.undelivered,
-            "unacked": sum(each.unacknowledged for each in status.peers),
+            "unacked": sum(peer.unacknowledged for peer in status.peers),
             "spilled": status.spilled,
             "sessions": len(status.peers),
         }
     listed = await session.attempt(list_subscriptions(client))
-    return [own, *(subscription_item(session.service, each) for each in listed or ())]
+    return [own, *(subscription_item(session.service, entry) for entry in listed or ())]
 
 
 async def list_subscriptions(client: ConduitClient) -> list[pb.SubscriptionStatus]:
-    """Return the durable subscriptions. A node works without a Spill, and reports a failing one as a degradation."""
+    """Return a ConduitNode's durable subscriptions, or none if its Spill is missing or unavailable.
+
+    That is not an error here, because a Spill is optional and the node reports an outage in its own status.
+    """
     try:
         return await client.subscriptions()
     except ServiceError as error:
@@ -49,7 +52,10 @@ async def list_subscriptions(client: ConduitClient) -> list[pb.SubscriptionStatu
 
 
 def subscription_item(node: Ref, status: pb.SubscriptionStatus) -> Item:
-    """Convert a durable subscription's status. The node reports its problem as a degradation."""
+    """Convert a durable subscription's gRPC status to the state and metrics that the console shows.
+
+    It adds no problem for a blocked subscription, because the ConduitNode reports that separately.
+    """
     values = {
         "stored": status.stored,
         "removed": status.stored - status.samples,
@@ -66,7 +72,7 @@ def subscription_item(node: Ref, status: pb.SubscriptionStatus) -> Item:
 
 
 def node_facts(item: Item) -> dict[str, Cell]:
-    """Return a node's addresses and totals."""
+    """Return the details for a ConduitNode's page: its peer ID, addresses and counters."""
     status: pb.GetNodeResponse = item.data
     return {
         "Peer ID": Code(status.peer_id.hex()),
@@ -82,7 +88,7 @@ def node_facts(item: Item) -> dict[str, Cell]:
 
 
 def subscription_facts(item: Item) -> dict[str, Cell]:
-    """Return a durable subscription's limits."""
+    """Return the details for a durable subscription's page, such as its URI and size limits."""
     status: pb.SubscriptionStatus = item.data
     return {
         "URI": Code(status.uri),
@@ -97,37 +103,37 @@ def subscription_facts(item: Item) -> dict[str, Cell]:
 
 
 def sessions(item: Item, snapshot: Snapshot) -> Iterator[Table]:
-    """Yield a node's sessions."""
+    """Yield a table of the peers that are connected to a ConduitNode."""
     if item.data is None:
         return
     rows: list[list[Cell]] = [
         [
-            *(Code(each.address), Code(each.peer_id.hex()), device_label(each), format_time(each.since.seconds)),
-            Number(each.round_trip.ToMicroseconds() / 1e6 if each.HasField("round_trip") else None, "seconds"),
-            each.unacknowledged,
+            *(Code(peer.address), Code(peer.peer_id.hex()), device_label(peer), format_time(peer.since.seconds)),
+            Number(peer.round_trip.ToMicroseconds() / 1e6 if peer.HasField("round_trip") else None, "seconds"),
+            peer.unacknowledged,
         ]
-        for each in item.data.peers
+        for peer in item.data.peers
     ]
     columns = ["Address", "Peer ID", "Device", "Since", ">Round trip", ">Unacked"]
     yield Table("Sessions", columns, rows, "No peer is connected.")
 
 
 async def declarations(call: Call) -> Table:
-    """List the declarations of a node and its peers."""
+    """Return a table of the URIs that a ConduitNode and its peers have declared, e.g. to subscribe to them."""
     own = call.item.data.peer_id
     rows: list[list[Cell]] = [
         [
-            Code(each.uri),
-            enum_label(pb.DeclarationKind, each.kind),
-            "this node" if each.peer_id == own else Code(each.peer_id.hex()),
+            Code(declared.uri),
+            enum_label(pb.DeclarationKind, declared.kind),
+            "this node" if declared.peer_id == own else Code(declared.peer_id.hex()),
         ]
-        for each in await first(call.session.client(ConduitClient).declarations(), MAX_ROWS)
+        for declared in await first(call.session.client(ConduitClient).declarations(), MAX_ROWS)
     ]
     return Table("Declarations", ["URI", "Kind", "Declared by"], rows, limit=MAX_ROWS)
 
 
 async def publish(call: Call) -> str:
-    """Publish one sample, and wait until its subscribers have acknowledged it."""
+    """Publish the form's body as one sample on a ConduitNode, and wait until the subscribers acknowledge it."""
     uri, body = call.form.text(URI), call.form.body()
     async with call.session.client(ConduitClient).attach("console", retry_timeout=0) as attachment:
         publisher = await attachment.publisher(uri)
@@ -144,17 +150,20 @@ async def publish(call: Call) -> str:
 
 
 async def delete(call: Call) -> str:
-    """Delete a durable subscription."""
+    """Delete a durable subscription of a ConduitNode, and return the confirmation text."""
     samples = await call.session.client(ConduitClient).delete_subscription(call.item.label)
     return f"Deleted the subscription {call.item.label}. Samples: {samples:,}."
 
 
 def edges(item: Item, snapshot: Snapshot) -> Iterator[Edge]:
-    """Yield one edge for each session between two nodes of this installation."""
-    peers = {each.peer_id for each in item.data.peers} if item.data else set()
-    for each in snapshot.of(NODE.name):
-        if each.ref > item.ref and each.data and each.data.peer_id in peers:
-            yield Edge(item.ref, each.ref, directed=False)
+    """Yield the topology diagram's lines from a ConduitNode to the displayed nodes it is connected to.
+
+    Only one of the two nodes yields each line, so that it is not drawn twice.
+    """
+    peers = {peer.peer_id for peer in item.data.peers} if item.data else set()
+    for node in snapshot.of(NODE.name):
+        if node.ref > item.ref and node.data and node.data.peer_id in peers:
+            yield Edge(item.ref, node.ref, directed=False)
 
 
 NODE = Kind(

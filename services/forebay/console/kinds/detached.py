@@ -1,4 +1,7 @@
-"""Detached data: the retained messages of a queue or peer that has left the configuration."""
+"""Console pages for detached data.
+
+That is the messages that are kept for a queue or peer that was removed from the configuration.
+"""
 
 from forebay.client.lifecycle import LifecycleClient
 from forebay.console.forms import Field
@@ -14,26 +17,29 @@ TARGET = Field("target", "Queue or peer", "Default: the former name. It must hol
 
 
 async def observe_detached(session: Session) -> list[Item]:
-    """List the detached data of a Store or an Outfeed."""
+    """Fetch the data that a Store or an Outfeed still keeps for removed queues or peers, for display."""
     items = []
-    for each in await session.attempt(session.client(LifecycleClient).detached()) or ():
-        values = {"retention": each.retention_left.ToSeconds()} | ({} if each.error else {"messages": each.messages})
-        ref = session.service.part(DETACHED.name, each.id)
-        item = Item(ref, Health.IDLE, "retained", values, each, label=each.name or each.id)
-        if each.error:
-            item.report(Health.FAILED, "Unreadable", each.error, "Check the disk, or purge the data.")
+    for data in await session.attempt(session.client(LifecycleClient).detached()) or ():
+        values = {"retention": data.retention_left.ToSeconds()} | ({} if data.error else {"messages": data.messages})
+        ref = session.service.part(DETACHED.name, data.id)
+        item = Item(ref, Health.IDLE, "retained", values, data, label=data.name or data.id)
+        if data.error:
+            item.report(Health.FAILED, "Unreadable", data.error, "Check the disk, or purge the data.")
         items.append(item)
     return items
 
 
 def facts(item: Item) -> dict[str, Cell]:
-    """Return the identity of the data."""
+    """Return the details to show for the retained data of a removed queue or peer.
+
+    They are its ID, its former kind, and whether a new resource of the same name would take the data over.
+    """
     adoptable = "yes" if item.data.adoptable else "no; reattach it"
     return {"ID": Code(item.data.id), "Former kind": item.data.kind, "Adopted if its name returns": adoptable}
 
 
 async def reattach(call: Call) -> str:
-    """Attach the data to a queue or peer."""
+    """Give the kept messages of a removed queue or peer to the queue or peer that the form names."""
     target = call.form.text(TARGET)
     response = await call.session.client(LifecycleClient).reattach(_data_id(call.item), target)
     subject = f"{response.data.kind} {target or response.data.name}"
@@ -41,7 +47,7 @@ async def reattach(call: Call) -> str:
 
 
 async def purge(call: Call) -> str:
-    """Delete the data."""
+    """Permanently delete the messages that were kept for a removed queue or peer."""
     data = await call.session.client(LifecycleClient).purge(_data_id(call.item))
     return f"Deleted the detached data of {call.item.label}. Messages: {data.messages:,}."
 

@@ -25,7 +25,7 @@ async def list_connections(call: Call) -> Table:
 
 
 async def list_client_events(call: Call) -> Table:
-    """List why a Store refused or disconnected clients."""
+    """Return a table of the clients that a Store refused or disconnected, with the reasons."""
     listing = call.session.client(Store).client_events()
     return await listing_table("Refused and disconnected clients", listing, tables.EVENT_COLUMNS, tables.event_row)
 
@@ -49,12 +49,15 @@ async def listing_table(
     row: Callable[[T], tables.Row],
     store: Ref | None = None,
 ) -> Table:
-    """Return the first `MAX_ROWS` entries of a listing. With a `store`, each links to its repair action."""
+    """Fetch up to `MAX_ROWS` objects from `listing`, and return them as a table.
+
+    If `store` is given, an extra column has links that delete or close the objects in that Store.
+    """
     try:
         entries = await first(listing, MAX_ROWS)
     except UnimplementedError:
         return Table(title, columns, [], "Upgrade the Store to list these.")
     if store is None:
         return Table(title, columns, list(map(row, entries)), limit=MAX_ROWS)
-    rows = [(*row(each), repair_link(store, each)) for each in entries]
+    rows = [(*row(entry), repair_link(store, entry)) for entry in entries]
     return Table(title, (*columns, "Action"), rows, limit=MAX_ROWS)

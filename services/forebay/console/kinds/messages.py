@@ -30,9 +30,12 @@ BODY_BYTES = 16 * 1024
 PREVIEW_CHARACTERS = 120
 MAX_REPLAY = 10_000
 REPLAY_SECONDS = 20.0
-"""Time after which a replay takes no further message, so that it ends before the action times out."""
+"""Seconds after which republishing dead letters stops, so that the action finishes before it times out."""
 DELIVERY_SECONDS = 5.0
-"""Time that a replay waits for the next message, which may have expired or be delayed."""
+"""Seconds that the replay action waits for the next message from a queue.
+
+The message may never arrive, because it may have expired or be delayed.
+"""
 
 ADDRESS = Field("address", "Address", "Every queue that is bound to it receives the message.", required=True)
 EXCHANGE = Field("exchange", "Exchange", f"If empty, amq.topic. With {DEFAULT_EXCHANGE}, the address names a queue.")
@@ -65,15 +68,15 @@ async def publish(call: Call) -> str:
 
 
 async def browse(call: Call) -> list[Messages]:
-    """Return one page of a queue's messages."""
+    """Return one page of a queue's messages for display, without consuming them."""
     ref = call.item.ref
     found = await first(call.session.client(Store).browse(queue_name(call.item), _position(call)), PAGE_SIZE + 1)
     next_url = item_url(ref, "browse", position=found[-1].position) if len(found) > PAGE_SIZE else ""
-    return [Messages([_message(ref, each) for each in found[:PAGE_SIZE]], next_url)]
+    return [Messages([_message(ref, delivery) for delivery in found[:PAGE_SIZE]], next_url)]
 
 
 async def download(call: Call) -> Download:
-    """Return the body of the message at a position."""
+    """Return the body of one queued message as a file to download. The form gives its position in the queue."""
     name, position = queue_name(call.item), _position(call)
     for delivery in await first(call.session.client(Store).browse(name, position), 1):
         if delivery.position == position:
@@ -107,8 +110,8 @@ def _message(queue: Ref, delivery: pb.Delivery) -> Message:
         "Time to live": Number(message.ttl_ms / 1000, "seconds") if message.HasField("ttl_ms") else "",
         "Transient": "yes" if message.transient else "",
         "Dead-lettered": "; ".join(
-            f"from {each.queue} ({enum_label(pb.DeathReason, each.reason)}), address {each.address}"
-            for each in message.deaths
+            f"from {death.queue} ({enum_label(pb.DeathReason, death.reason)}), address {death.address}"
+            for death in message.deaths
         ),
         **{f"Header {name}": value or '""' for name, value in sorted(message.headers.items())},
     }
@@ -119,12 +122,15 @@ def _message(queue: Ref, delivery: pb.Delivery) -> Message:
 
 
 async def replay(call: Call) -> str:
-    """Return the dead letters at the head of a queue to where they died. Each is removed once confirmed."""
+    """Republish the dead letters at the head of a queue to their original queues.
+
+    Each dead letter is removed once the Store has confirmed its copy.
+    """
     store, name = call.session.client(Store), queue_name(call.item)
     status = (await store.queue(name)).status
     # Messages that are dead-lettered again meanwhile must not be replayed twice.
     limit = min(call.form.integer(COUNT, MAX_REPLAY, 1, MAX_REPLAY), status.ready)
-    if not limit or not any(is_dead_letter(each.message) for each in await first(store.browse(name), 1)):
+    if not limit or not any(is_dead_letter(head.message) for head in await first(store.browse(name), 1)):
         raise ConsoleError(f"the message at the head of {name} is not a dead letter, or the queue is empty")
     replayed: set[tuple[int, int]] = set()
     deadline = time.monotonic() + REPLAY_SECONDS

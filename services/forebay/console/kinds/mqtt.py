@@ -1,6 +1,7 @@
-"""The actions that list a Store's MQTT sessions and retained messages, and delete a session.
+"""Console actions that list a Store's MQTT sessions and retained messages, and delete a session.
 
-The lists are pages of their own, because a fleet has more entries than a table holds, and the Store must select them.
+Each list has its own page with a filter. A fleet of devices has too many entries for one table, so the Store does the
+filtering.
 """
 
 from forebay.client.store import tables
@@ -36,7 +37,7 @@ async def list_retained(call: Call) -> list[Table]:
 
 
 async def delete_session(call: Call) -> str:
-    """End the sessions with a client ID."""
+    """Delete the MQTT sessions that match the form's client ID and, if one is entered, its user."""
     store = call.session.client(Store)
     return tables.deletion_summary(await store.delete_session(call.form.text(CLIENT_ID), user=call.form.text(USER)))
 

@@ -1,4 +1,7 @@
-"""The Outfeed: totals of its peers, and explaining and offering articles."""
+"""Console page for an Outfeed.
+
+It shows totals over all peers. Its forms submit an article, or show which peers would receive one.
+"""
 
 from forebay.client.outfeed.client import OutfeedClient
 from forebay.console.formats import enum_label
@@ -21,15 +24,18 @@ VERDICTS = {pb.OUTCOME_ACCEPTED: Health.OK, pb.OUTCOME_REJECTED: Health.FAILED}
 
 
 async def observe(session: Session) -> list[Item]:
-    """Poll an Outfeed."""
+    """Fetch an Outfeed's status, and return the display state of the Outfeed and its peers.
+
+    The result also covers the data that is kept for removed peers.
+    """
     listed = await session.attempt(session.client(OutfeedClient).peers())
-    peers = [peer_item(session.service, each) for each in listed or ()]
+    peers = [peer_item(session.service, status) for status in listed or ()]
     values = {} if listed is None else totals(peers, SUMMED) | {"peers": len(peers)}
     return [Item(session.service, Health.OK, "running", values, listed), *peers, *await observe_detached(session)]
 
 
 def article_bytes(text: str) -> bytes:
-    """Convert pasted text to an article, which may consist of headers only."""
+    """Convert text that a user pasted into a Usenet article with CRLF line endings. The body may be missing."""
     text = text.lstrip("\ufeff\n")
     whole = text if "\n\n" in text else text.rstrip("\n") + "\n\n"
     return (whole.removesuffix("\n") + "\n").replace("\n", "\r\n").encode()
@@ -45,12 +51,12 @@ async def explain(call: Call) -> list[Section]:
     verdict = Badge(enum_label(pb.Outcome, response.outcome), VERDICTS.get(response.outcome, Health.WARNING))
     rows: list[list[Cell]] = [
         [
-            Link(each.peer, item_url(call.item.ref.sibling(PEER.name, each.peer))),
-            Badge("wanted", Health.OK) if each.wanted else Badge("excluded", Health.IDLE),
-            Code(each.rule),
-            each.detail,
+            Link(decision.peer, item_url(call.item.ref.sibling(PEER.name, decision.peer))),
+            Badge("wanted", Health.OK) if decision.wanted else Badge("excluded", Health.IDLE),
+            Code(decision.rule),
+            decision.detail,
         ]
-        for each in response.peers
+        for decision in response.peers
     ]
     return [
         Facts("Verdict", {"Outcome": verdict, "Message ID": Code(response.message_id), "Reason": response.reason}),
@@ -59,16 +65,16 @@ async def explain(call: Call) -> list[Section]:
 
 
 async def offer(call: Call) -> str:
-    """Offer one article."""
+    """Submit the Usenet article in the form to an Outfeed, and return the confirmation text."""
     article = article_bytes(call.form.text(ARTICLE))
-    [verdict] = [each async for each in call.session.client(OutfeedClient).offer([article])]
+    [verdict] = [reply async for reply in call.session.client(OutfeedClient).offer([article])]
     if verdict.outcome != pb.OUTCOME_ACCEPTED:
         reason = verdict.reason or enum_label(pb.Outcome, verdict.outcome)
         raise ConsoleError(f"the article was not accepted: {reason}", "Explain shows the decision for each peer.")
     return "The Outfeed accepted the article."
 
 
-SUMMED = [each for each in PEER.metrics if each.unit != "seconds"]
+SUMMED = [metric for metric in PEER.metrics if metric.unit != "seconds"]
 
 OUTFEED = Kind(
     "Outfeed",

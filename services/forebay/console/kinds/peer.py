@@ -1,4 +1,4 @@
-"""The Peerfeed: its backlog, connections, refusals and dead letters."""
+"""Console page for a Peerfeed. It shows the NNTP peer's backlog, connections, refused articles and dead letters."""
 
 from collections.abc import Iterator
 
@@ -21,7 +21,10 @@ MESSAGE_IDS = Field("ids", "Message IDs", "One per line, in angle brackets. Defa
 
 
 def peer_item(outfeed: Ref, status: pb.PeerStatus) -> Item:
-    """Convert a peer's status. Its problems arrive as degradations of the Outfeed."""
+    """Convert an NNTP peer's gRPC status to the state and metrics that the console shows.
+
+    It adds no problems, because the Outfeed reports those separately.
+    """
     counters, oldest = status.counters, status.oldest_queued_age.ToSeconds()
     values = {
         "offered": counters.offered,
@@ -40,7 +43,7 @@ def peer_item(outfeed: Ref, status: pb.PeerStatus) -> Item:
 
 
 def facts(item: Item) -> dict[str, Cell]:
-    """Return a peer's last error, backlog and totals."""
+    """Return the details for a Peerfeed's page: its last error, backlog size and article counters."""
     status: pb.PeerStatus = item.data
     return {
         "Reason for the state": "" if status.reason == status.last_error else status.reason,
@@ -51,22 +54,22 @@ def facts(item: Item) -> dict[str, Cell]:
         "Backlog size": Number(status.backlog.bytes, "bytes"),
         "Deferred": status.counters.deferred,
         **counter_facts(status.counters, TOTALS),
-        **{f"Dropped ({each.reason})": each.articles for each in status.dropped_by_reason},
+        **{f"Dropped ({drop.reason})": drop.articles for drop in status.dropped_by_reason},
     }
 
 
 def tables(item: Item, snapshot: Snapshot) -> Iterator[Table]:
-    """Yield a peer's connections."""
+    """Yield a table of the open NNTP connections to a peer."""
     if item.data is None:
         return
     rows: list[list[Cell]] = [
         [
-            Code(each.address),
-            _mode(each),
-            format_time(each.connected_since.seconds),
-            *(each.in_flight, each.accepted, each.refused, each.rejected, each.deferred),
+            Code(connection.address),
+            _mode(connection),
+            format_time(connection.connected_since.seconds),
+            *(connection.in_flight, connection.accepted, connection.refused, connection.rejected, connection.deferred),
         ]
-        for each in item.data.connections
+        for connection in item.data.connections
     ]
     headers = ["Address", "Mode", "Since", ">In flight", ">Accepted", ">Refused", ">Rejected", ">Deferred"]
     yield Table("Connections", headers, rows, "No connection is open.")
@@ -80,9 +83,9 @@ def _mode(connection: pb.ConnectionStatus) -> str:
 async def refusals(call: Call) -> Table:
     """List the replies with which a peer declined articles."""
     rows: list[list[Cell]] = [
-        [Code(each.text), enum_label(pb.Refused, each.outcome).replace("put off", "deferred"), each.articles]
+        [Code(refusal.text), enum_label(pb.Refused, refusal.outcome).replace("put off", "deferred"), refusal.articles]
         for peer in await call.session.client(OutfeedClient).refusals(call.item.ref.name)
-        for each in peer.refusals
+        for refusal in peer.refusals
     ]
     return Table("Refusals", ["Reply", "Outcome", ">Articles"], rows, "The peer has declined no article.")
 
@@ -91,7 +94,8 @@ async def dead_letters(call: Call) -> Table:
     """List a peer's oldest dead letters."""
     letters = await first(call.session.client(OutfeedClient).dead_letters(call.item.ref.name), MAX_DEAD_LETTERS)
     rows: list[list[Cell]] = [
-        [Code(each.message_id), each.reason, format_time(each.dead_letter_time.seconds), each.tries] for each in letters
+        [Code(letter.message_id), letter.reason, format_time(letter.dead_letter_time.seconds), letter.tries]
+        for letter in letters
     ]
     return Table("Dead letters", ["Message ID", "Reason", "Time", ">Tries"], rows, limit=MAX_DEAD_LETTERS)
 
@@ -115,7 +119,7 @@ async def replay(call: Call) -> str:
 
 
 def edges(item: Item, snapshot: Snapshot) -> Iterator[Edge]:
-    """Yield the edge to the Outfeed that a peer stands for."""
+    """Yield the topology edge from a peer to the Outfeed that is its target, if it has one."""
     if target := item.spec("target", "name"):
         yield Edge(item.ref, item.ref.sibling("Outfeed", target), item.readings.get("accepted"))
 

@@ -1,4 +1,4 @@
-"""The page of a resource kind that has no module of its own: its spec, conditions and problems."""
+"""The generic console page for resource kinds that have no specific one. It shows the spec, conditions and problems."""
 
 import re
 from collections.abc import Mapping
@@ -11,10 +11,14 @@ from forebay.runtime.monitoring.status_page import Health
 
 
 def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
-    """Return a resource's item. It is ready if the operator says so or, without one, if its service responds."""
+    """Build the console's view of a resource that has only a generic page.
+
+    The resource is shown as ready if its Ready condition is true. Without an operator, it is shown as ready if the
+    service that it belongs to responds.
+    """
     if resource.status:
         conditions = resource.status.get("conditions", ())
-        is_ready = any(each["type"] == "Ready" and each["status"] == "True" for each in conditions)
+        is_ready = any(condition["type"] == "Ready" and condition["status"] == "True" for condition in conditions)
     else:
         service = items.get(resource.parent)
         is_ready = service is not None and service.data is not None
@@ -24,7 +28,7 @@ def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
 
 
 def plain_kind(kind: ResourceKind) -> Kind:
-    """Describe a kind by its entry in the registry."""
+    """Return the description of a generic console page for a resource kind that has no specific page."""
     plural = kind.name[:-1] + kind.plural[len(kind.name) - 1 :]
     words = " ".join(re.findall("[A-Z][a-z]*", plural))
     owners = [kind.parent] if kind.parent else []
@@ -32,11 +36,14 @@ def plain_kind(kind: ResourceKind) -> Kind:
 
 
 def with_plain_kinds(*described: Kind) -> dict[str, Kind]:
-    """Return the kinds by name, with a plain one for every other resource kind. A child follows its siblings."""
+    """Return all console kinds by name: the given ones, and a generic one for each remaining resource kind.
+
+    The order is that of the navigation. A generic kind is placed after the other kinds that belong to the same service.
+    """
     kinds = list(described)
     names = {kind.name for kind in described}
     for kind in RESOURCE_KINDS.values():
         if kind.name not in names:
-            family = [at for at, each in enumerate(kinds) if [kind.parent] in ([each.name], [*each.owners])]
+            family = [at for at, other in enumerate(kinds) if [kind.parent] in ([other.name], [*other.owners])]
             kinds.insert(max(family, default=len(kinds)) + 1, plain_kind(kind))
     return {kind.name: kind for kind in kinds}

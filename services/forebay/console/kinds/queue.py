@@ -1,4 +1,7 @@
-"""A StoreQueue or declared queue: its depth, rates, consumers and messages."""
+"""Console page for a queue, whether a StoreQueue defines it or a client declared it.
+
+It shows the queue's depth, rates, consumers and messages.
+"""
 
 from dataclasses import replace
 
@@ -39,7 +42,10 @@ HEALTH = {pb.QUEUE_STATE_RUNNING: Health.OK, pb.QUEUE_STATE_CRASHED: Health.FAIL
 
 
 def queue_item(store: Ref, status: pb.QueueStatus) -> Item:
-    """Convert a queue's status. Its problems arrive as degradations of the Store."""
+    """Convert a queue's gRPC status to the state and metrics that the console shows.
+
+    It adds no problems, because the Store reports those separately.
+    """
     counters = status.counters
     values = {
         "total": total_messages(status),
@@ -63,7 +69,7 @@ def queue_item(store: Ref, status: pb.QueueStatus) -> Item:
 
 
 def facts(item: Item) -> dict[str, Cell]:
-    """Return a queue's settings and totals."""
+    """Return the details for a queue's page: its settings and message counters."""
     status: pb.QueueStatus = item.data
     return {
         "Defined by": f"StoreQueue {item.ref.name}" if is_resource(status) else queue_origin(status),
@@ -91,13 +97,13 @@ def bindings(item: Item) -> list[str]:
     """Return the address patterns of a queue."""
     declared = item.resource.spec.get("bindings") if item.resource else None
     if declared and isinstance(declared, list):
-        return [str(each) for each in declared]
+        return [str(pattern) for pattern in declared]
     has_other_routes = item.spec("queueName") or (item.resource and item.resource.value("exchangeBindings"))
     return [] if has_other_routes or queue_name(item) != item.ref.name else [item.ref.name]
 
 
 def example_address(item: Item) -> dict[str, str]:
-    """Return an address that reaches a queue, as the initial value of the form."""
+    """Return default values for the publish form, with which a message would be routed to this queue."""
     host, name = split(queue_name(item))
     if host != DEFAULT_HOST or not bindings(item):
         return {"exchange": qualify(host, "") or DEFAULT_EXCHANGE, "address": name}
@@ -109,12 +115,12 @@ async def consumers(call: Call) -> Table:
     response = await call.session.client(Store).queue(queue_name(call.item))
     rows: list[list[Cell]] = [
         [
-            each.name,
-            each.peer,
-            _consumer_state(each),
-            *(each.unacked, each.prefetch, each.credit, each.priority),
+            consumer.name,
+            consumer.peer,
+            _consumer_state(consumer),
+            *(consumer.unacked, consumer.prefetch, consumer.credit, consumer.priority),
         ]
-        for each in response.consumers
+        for consumer in response.consumers
     ]
     headers = ["Name", "Client", "State", ">Unacked", ">Prefetch", ">Credit", ">Priority"]
     return Table("Consumers", headers, rows, "No consumer is connected.")
@@ -129,16 +135,19 @@ def _consumer_state(consumer: pb.ConsumerStatus) -> Badge:
 
 
 async def blocked_keys(call: Call) -> Table:
-    """List the ordering keys that have been blocked longest."""
+    """Return a table of the ordering keys whose messages have been blocked longest.
+
+    Messages with the same key are handled one at a time, so each must wait for the previous one.
+    """
     response = await call.session.client(Store).queue(queue_name(call.item))
-    rows = [blocked_key_row(each) for each in response.blocked_keys]
+    rows = [blocked_key_row(key) for key in response.blocked_keys]
     return Table("Blocked ordering keys", BLOCKED_KEY_COLUMNS, rows, "No message waits for an ordering key.")
 
 
 async def settings(call: Call) -> Table:
-    """List a queue's effective settings, with their sources."""
+    """Return a table of the settings that apply to a queue, with the source of each, such as a policy."""
     response = await call.session.client(Store).queue(queue_name(call.item))
-    rows: list[list[Cell]] = [[each.name, each.value, each.source] for each in response.status.settings]
+    rows: list[list[Cell]] = [[row.name, row.value, row.source] for row in response.status.settings]
     return Table("Settings", ["Setting", "Value", "Source"], rows, "The queue has no limits and no dead-letter target.")
 
 

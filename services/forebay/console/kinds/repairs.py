@@ -1,4 +1,4 @@
-"""The actions that delete what a Store's clients have declared or retained, and that close their connections."""
+"""Console actions that delete a Store's client-declared objects and retained messages, and close connections."""
 
 import json
 
@@ -25,20 +25,20 @@ HOST = Field("host", "Virtual host", "Default: /.")
 
 
 async def delete_queue(call: Call) -> str:
-    """Delete a declared queue."""
+    """Delete a queue that a client declared, and return the confirmation text."""
     messages = await call.session.client(Store).delete_queue(queue_name(call.item), must_exist=True)
     return f"Deleted the queue {queue_name(call.item)}. Ready messages: {messages:,}."
 
 
 async def delete_exchange(call: Call) -> str:
-    """Delete a declared exchange."""
+    """Delete the client-declared exchange that the form names, and return the confirmation text."""
     name = call.form.name(EXCHANGE)
     await call.session.client(Store).delete_exchange(name, must_exist=True)
     return f"Deleted the exchange {name}."
 
 
 async def delete_binding(call: Call) -> str:
-    """Delete a declared binding."""
+    """Delete the client-declared binding that the form describes, and return the confirmation text."""
     form = call.form
     try:
         arguments = {**json.loads(form.text(ARGUMENTS) or "{}", parse_constant=int)}
@@ -56,14 +56,14 @@ async def delete_binding(call: Call) -> str:
 
 
 async def delete_retained(call: Call) -> str:
-    """Delete retained messages."""
+    """Delete the retained MQTT messages that match the topic filter in the form."""
     host = call.form.name(HOST) or DEFAULT_HOST
     deleted = await call.session.client(Store).delete_retained(call.form.name(FILTER), virtual_host=host)
     return f"Deleted retained messages: {deleted:,}."
 
 
 async def close_connections(call: Call) -> str:
-    """Close one connection, or those of a user."""
+    """Close the Store's client connection that the form names, or the connections of the user that it names."""
     form = call.form
     store = call.session.client(Store)
     closed = await store.close_connections(form.text(CONNECTION), user=form.name(USER), reason=form.text(REASON))
@@ -71,7 +71,10 @@ async def close_connections(call: Call) -> str:
 
 
 def repair_link(store: Ref, entry: object) -> Cell:
-    """Return the link to the form that deletes or closes an entry of a listing; empty if there is none."""
+    """Return the Delete or Close link for a table row, such as an exchange or a connection.
+
+    The link opens a prefilled form. The result is empty if the console cannot delete or close that object.
+    """
 
     def link(text: str, action: str, **values: str) -> Link:
         return Link(text, item_url(store, action, **{key: input_text(value) for key, value in values.items()}))
@@ -136,4 +139,7 @@ REPAIR_ACTIONS = (
         offered=lambda _: False,
     ),
 )
-"""The rows of the Store's tables link to these."""
+"""The console actions that delete or close a single object of a Store, such as an exchange.
+
+The rows of the Store's tables link to them.
+"""

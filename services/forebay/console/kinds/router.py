@@ -1,4 +1,4 @@
-"""The Router and its RouterLinks."""
+"""Console pages for a Router and its RouterLinks."""
 
 from collections.abc import Iterator
 
@@ -29,7 +29,7 @@ ORIGIN = Field("origin", "Origin", required=True)
 
 
 class SendingClient(RouterClient):
-    """Adds the unary Send call, which needs no attached process."""
+    """A Router client that sends messages with a single gRPC call, without first attaching as a process."""
 
     async def send(self, request: pb.SendRequest) -> None:
         """Send messages. Raises `ServiceError`."""
@@ -38,7 +38,7 @@ class SendingClient(RouterClient):
 
 
 async def observe(session: Session) -> list[Item]:
-    """Poll a Router."""
+    """Fetch a Router's status, and return the display state of the Router and of each RouterLink."""
     status = await session.attempt(session.client(RouterClient).router())
     own = Item(session.service, Health.OK, "running", {}, status)
     if status is None:
@@ -46,84 +46,84 @@ async def observe(session: Session) -> list[Item]:
     own.values = {
         "messages": status.messages,
         "dropped": sum(status.dropped.values()),
-        "waiting": sum(each.waiting_octets for outlets in (status.processes, status.links) for each in outlets),
+        "waiting": sum(outlet.waiting_octets for outlets in (status.processes, status.links) for outlet in outlets),
         "spilled": status.spilled_octets,
         "threads": status.threads,
         "processes": len(status.processes),
     }
-    return [own, *(link_item(session.service, each) for each in status.links if each.name)]
+    return [own, *(link_item(session.service, link) for link in status.links if link.name)]
 
 
 def link_state(link: pb.LinkStatus) -> Badge:
-    """Return whether a link is up."""
+    """Return the badge for a link's state: up, down or suspended."""
     if link.suspended:
         return Badge("suspended", Health.IDLE)
     return Badge("up", Health.OK) if link.up else Badge("down", Health.FAILED)
 
 
 def link_item(router: Ref, link: pb.LinkStatus) -> Item:
-    """Convert a link's status. Its problem arrives as a degradation of the Router."""
+    """Convert a RouterLink's status to a console item. Its problems come separately, from the Router's status."""
     state, health = link_state(link)
     return Item(router.sibling(LINK.name, link.name), health, state, {"waiting": link.waiting_octets}, link)
 
 
 def router_facts(item: Item) -> dict[str, Cell]:
-    """Return a router's identity and totals."""
+    """Return the details for a Router's page: its name, domain and message counters."""
     status: pb.GetRouterResponse = item.data
     dropped = {f"Dropped ({notice})": count for notice, count in sorted(status.dropped.items())}
     return {"Router": status.router, "Domain": status.domain, "Total messages": status.messages, **dropped}
 
 
 def tables(item: Item, snapshot: Snapshot) -> Iterator[Table]:
-    """Yield a router's processes, neighbors and routes."""
+    """Yield the tables of a Router's page: its attached client processes, linked routers and routes."""
     if (status := item.data) is None:
         return
     processes: list[list[Cell]] = [
-        [each.process, format_time(each.since.seconds), each.threads, Number(each.waiting_octets, "bytes")]
-        for each in status.processes
+        [process.process, format_time(process.since.seconds), process.threads, Number(process.waiting_octets, "bytes")]
+        for process in status.processes
     ]
     yield Table("Processes", ["Process", "Since", ">Threads", ">Waiting"], processes, "No process is attached.")
     links: list[list[Cell]] = [
-        [each.router, each.domain, link_state(each), each.problem, Number(each.waiting_octets, "bytes")]
-        for each in status.links
+        [link.router, link.domain, link_state(link), link.problem, Number(link.waiting_octets, "bytes")]
+        for link in status.links
     ]
     if links:
         yield Table("Neighbors", ["Router", "Domain", "State", "Problem", ">Waiting"], links)
-    if routes := [[each.domain, " → ".join(each.path), each.cost] for each in status.routes]:
+    if routes := [[route.domain, " → ".join(route.path), route.cost] for route in status.routes]:
         yield Table("Routes", ["Domain", "Path", ">Cost"], routes)
 
 
 async def threads(call: Call) -> Table:
-    """List the threads of a router's domain."""
+    """Return a table of the threads (named message endpoints) that are registered in a Router's domain."""
     rows: list[list[Cell]] = [
-        [Code(each.name), each.process, each.router, " ".join(each.groups), format_time(each.since.seconds)]
-        for each in await first(call.session.client(RouterClient).threads(), MAX_ROWS)
+        [Code(thread.name), thread.process, thread.router, " ".join(thread.groups), format_time(thread.since.seconds)]
+        for thread in await first(call.session.client(RouterClient).threads(), MAX_ROWS)
     ]
     return Table("Threads", ["Thread", "Process", "Router", "Groups", "Since"], rows, limit=MAX_ROWS)
 
 
 async def alarms(call: Call) -> Table:
-    """List the alarms of a router's domain."""
+    """Return a table of the alarms that are raised in a Router's domain, each with a link that clears it."""
     rows: list[list[Cell]] = [
         [
-            Code(each.name),
-            Badge(enum_label(pb.Severity, each.severity), SEVERITIES.get(each.severity, Health.IDLE)),
-            *(each.origin, each.comment, format_time(each.time.seconds)),
-            Link("Clear", item_url(call.item.ref, "clear-alarm", name=each.name, origin=each.origin)),
+            Code(alarm.name),
+            Badge(enum_label(pb.Severity, alarm.severity), SEVERITIES.get(alarm.severity, Health.IDLE)),
+            *(alarm.origin, alarm.comment, format_time(alarm.time.seconds)),
+            Link("Clear", item_url(call.item.ref, "clear-alarm", name=alarm.name, origin=alarm.origin)),
         ]
-        for each in await call.session.client(RouterClient).alarms()
+        for alarm in await call.session.client(RouterClient).alarms()
     ]
     return Table("Alarms", ["Alarm", "Severity", "Origin", "Comment", "Since", "Action"], rows)
 
 
 async def clear_alarm(call: Call) -> str:
-    """Clear an alarm."""
+    """Clear the Router alarm whose name and origin are given in the form."""
     alarm = await call.session.client(RouterClient).clear_alarm(call.form.text(NAME), call.form.text(ORIGIN))
     return f"Cleared {alarm.name}."
 
 
 async def send(call: Call) -> str:
-    """Send one message."""
+    """Send the message in the form through a Router, and return the confirmation text."""
     form = call.form
     request = pb.SendRequest(
         recipient=form.text(RECIPIENT),
@@ -135,11 +135,11 @@ async def send(call: Call) -> str:
 
 
 def link_edges(item: Item, snapshot: Snapshot) -> Iterator[Edge]:
-    """Yield the edge to the router at the other end, if it belongs to this installation."""
+    """Yield the topology diagram's arrow from a RouterLink to its remote Router, if the console shows that Router."""
     if item.data is not None:
-        for each in snapshot.of(ROUTER.name):
-            if each.data and (each.data.router, each.data.domain) == (item.data.router, item.data.domain):
-                yield Edge(item.ref, each.ref)
+        for router in snapshot.of(ROUTER.name):
+            if router.data and (router.data.router, router.data.domain) == (item.data.router, item.data.domain):
+                yield Edge(item.ref, router.ref)
 
 
 ROUTER = Kind(

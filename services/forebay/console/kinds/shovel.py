@@ -1,4 +1,4 @@
-"""The Shovel: its endpoints, lag and rates."""
+"""Console page for a Shovel. It shows the source, the destination, the lag and the message rates."""
 
 from collections.abc import Iterator
 
@@ -18,7 +18,7 @@ ROLES = {"source": "source", "destination": "destination", "dead_letter": "dead 
 
 
 async def observe(session: Session) -> list[Item]:
-    """Poll a Shovel."""
+    """Fetch a Shovel's status, and return the state and metrics that the console shows for it."""
     status = await session.attempt(session.client(ShovelClient).status())
     if status is None:
         return [Item(session.service, Health.UNKNOWN, "unknown")]
@@ -26,7 +26,10 @@ async def observe(session: Session) -> list[Item]:
 
 
 def shovel_item(ref: Ref, status: pb.GetShovelResponse) -> Item:
-    """Convert a shovel's status. Its problems arrive as degradations."""
+    """Convert a Shovel's gRPC status to the state and metrics that the console shows.
+
+    It adds no problems, because the Shovel reports those separately.
+    """
     values: dict[str, float] = {"delivered": status.delivered, "dead_lettered": status.dead_lettered}
     lag = status.lag.ToMilliseconds() / 1000
     if status.state not in BACKLOG_UNKNOWN:
@@ -36,7 +39,7 @@ def shovel_item(ref: Ref, status: pb.GetShovelResponse) -> Item:
 
 
 def facts(item: Item) -> dict[str, Cell]:
-    """Return a shovel's totals."""
+    """Return the details for a Shovel's page: its activity and message counters."""
     status: pb.GetShovelResponse = item.data
     return {
         "Activity": enum_label(pb.ShovelState, status.state),
@@ -51,19 +54,22 @@ def facts(item: Item) -> dict[str, Cell]:
 
 
 def find_end(shovel: Item, endpoint: pb.Endpoint, snapshot: Snapshot) -> Item | None:
-    """Return the queue or subscription of an endpoint, or else its service. A remote one has no item."""
+    """Return the console item that a Shovel's source or destination refers to: a queue, subscription or service.
+
+    Return None if that endpoint is outside this installation.
+    """
     service, (word, _, name) = shovel.ref.sibling(endpoint.kind, endpoint.name), endpoint.target.partition(" ")
     if word == "subscription" and shovel.resource:
         pod = service.part(service.kind, str(shovel.resource.value("source", "conduit", "replica")))
         service = pod if pod in snapshot.items else service
-    if word == "queue" and (named := [each for each in snapshot.of("StoreQueue", service) if each.label == name]):
+    if word == "queue" and (named := [q for q in snapshot.of("StoreQueue", service) if q.label == name]):
         return named[0]
     parts = {"queue": service.sibling("StoreQueue", name), "subscription": service.part("Subscription", name)}
     return snapshot.items.get(parts.get(word, service)) if endpoint.name else None
 
 
 def tables(item: Item, snapshot: Snapshot) -> Iterator[Table]:
-    """Yield a shovel's endpoints."""
+    """Yield a table of a Shovel's source and destinations, with the state of each."""
     if item.data is None:
         return
     rows: list[list[Cell]] = []

@@ -1,4 +1,7 @@
-"""The Spill. The console does not connect to Redis: the services that use it report its problems."""
+"""Console page for a Spill, the Redis server for overflow queues.
+
+The console does not connect to Redis. It shows the problems that the Spill's services report.
+"""
 
 from collections.abc import Iterable, Iterator, Mapping
 
@@ -14,42 +17,45 @@ from forebay.util.spill_usage import combined_usage
 
 def users(spill: Ref, items: Iterable[Item]) -> list[Item]:
     """Return the services that refer to a Spill."""
-    return [each for each in replicas(spill, items) if SEPARATOR not in each.ref.name]
+    return [item for item in replicas(spill, items) if SEPARATOR not in item.ref.name]
 
 
 def replicas(spill: Ref, items: Iterable[Item]) -> list[Item]:
-    """Return those services and their further replicas."""
-    return [each for each in items if each.ref.sibling(SPILL.name, each.spec("spillRef", "name")) == spill]
+    """Return the console's entry for each pod of each service whose `spillRef` names this Spill."""
+    return [item for item in items if item.ref.sibling(SPILL.name, item.spec("spillRef", "name")) == spill]
 
 
 def derive(resource: Resource, items: Mapping[Ref, Item]) -> Item:
-    """Return a Spill's item. It counts as available only if a service that could report otherwise is reachable."""
+    """Build the console's view of a Spill. The Spill is shown as available only if a service that uses it responds."""
     services = users(resource.ref, items.values())
     health, state = (Health.UNKNOWN, "unknown") if services else (Health.IDLE, "unused")
-    if any(each.data is not None for each in services):
+    if any(service.data is not None for service in services):
         health, state = Health.OK, "available"
-    usage = combined_usage(each.spill_usage for each in replicas(resource.ref, items.values()))
+    usage = combined_usage(replica.spill_usage for replica in replicas(resource.ref, items.values()))
     fill = {} if usage.percent is None else {"fill": usage.percent}
     return Item(resource.ref, health, state, readings={"services": len(services), **fill})
 
 
 def tables(item: Item, snapshot: Snapshot) -> Iterator[Table]:
-    """Yield the services that use a Spill, their largest backlogs, and the deleted services whose keys it retains."""
+    """Yield the tables of a Spill's page.
+
+    They list the services that use it, their largest backlogs, and deleted services that still have data in it.
+    """
     services = users(item.ref, snapshot.items.values())
-    rows: list[list[Cell]] = [[link_to(each), each.ref.kind, badge_of(each)] for each in services]
+    rows: list[list[Cell]] = [[link_to(user), user.ref.kind, badge_of(user)] for user in services]
     yield Table("Services", ["Name", "Kind", "State"], rows, "No service uses this Spill.")
     yield _largest_backlogs(replicas(item.ref, snapshot.items.values()))
     known = item.resource.status.get("services", ()) if item.resource else ()
-    if deleted := [[each["name"], each["kind"], each["detachedAt"]] for each in known if "detachedAt" in each]:
+    if deleted := [[gone["name"], gone["kind"], gone["detachedAt"]] for gone in known if "detachedAt" in gone]:
         yield Table("Detached data", ["Deleted service", "Kind", "Since"], deleted)
 
 
 def _largest_backlogs(services: Iterable[Item]) -> Table:
-    backlogs = [(service, each) for service in services for each in service.spill_backlogs]
+    backlogs = [(service, backlog) for service in services for backlog in service.spill_backlogs]
     backlogs.sort(key=lambda pair: pair[1].memory_bytes, reverse=True)
     rows: list[list[Cell]] = [
-        [each.name, link_to(service), service.ref.kind, Number(each.memory_bytes, "bytes")]
-        for service, each in backlogs[:LISTED_BACKLOGS]
+        [backlog.name, link_to(service), service.ref.kind, Number(backlog.memory_bytes, "bytes")]
+        for service, backlog in backlogs[:LISTED_BACKLOGS]
     ]
     return Table("Largest backlogs", ["Backlog", "Service", "Kind", ">Memory"], rows, "No service reports a backlog.")
 

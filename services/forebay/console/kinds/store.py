@@ -19,11 +19,14 @@ from forebay.runtime.monitoring.status_page import Health
 
 
 async def observe(session: Session) -> list[Item]:
-    """Poll a Store."""
+    """Fetch a Store's status, and return the display state of the Store and its queues.
+
+    The result also covers the data that is kept for removed queues.
+    """
     client = session.client(Store)
     status = await session.attempt(client.status())
     listed = await session.attempt(client.queues())
-    queues = [queue_item(session.service, each) for each in listed or ()]
+    queues = [queue_item(session.service, queue) for queue in listed or ()]
     values = {} if listed is None else totals(queues, QUEUE.metrics) | {"queues": len(queues)}
     if status:
         values |= usage(status)
@@ -32,14 +35,17 @@ async def observe(session: Session) -> list[Item]:
 
 
 def usage(status: pb.GetStoreResponse) -> dict[str, float]:
-    """Return the memory and disk metrics. A Store of an earlier release does not report its resident memory."""
+    """Return a Store's memory and disk usage by metric key.
+
+    Resident memory is omitted if the Store is too old a release to report it.
+    """
     disk = status.live_bytes + status.garbage_bytes + status.index_bytes
     resident = {"resident": status.resident_bytes, "limit": status.resident_limit} if status.resident_limit else {}
     return {"memory": status.memory_bytes, "disk": disk, **resident}
 
 
 def facts(item: Item) -> dict[str, Cell]:
-    """Return the disk statistics."""
+    """Return the details for a Store's page: its free and used disk space."""
     return {
         "Free disk space": Number(item.data.disk_free, "bytes"),
         "Bodies in the message store": item.data.messages,
@@ -50,9 +56,9 @@ def facts(item: Item) -> dict[str, Cell]:
 
 
 def tables(item: Item, snapshot: Snapshot) -> Iterator[Section]:
-    """Yield the replicas of a Store with mirrors, and the use of its limits."""
+    """Yield the tables of a Store's page: its replicas if it has mirrors, and the usage of its configured limits."""
     if members := [*item.data.members] if item.data else []:
-        pods = [each.name for each in item.resource.pods] if item.resource else []
+        pods = [pod.name for pod in item.resource.pods] if item.resource else []
         rows: list[list[Cell]] = [
             [name, "primary" if name == members[0] else "mirror", _sync_state(name in members)]
             for name in dict.fromkeys([*members, *pods])
@@ -71,7 +77,7 @@ STORE = Kind(
     "Stores",
     metrics=(
         Metric("queues", "Queues"),
-        *(each for each in QUEUE.metrics if each.listed),
+        *(metric for metric in QUEUE.metrics if metric.listed),
         Metric("resident", "Resident memory", "Memory", "bytes", listed=False),
         Metric("limit", "Memory limit", "Memory", "bytes", listed=False),
         Metric("memory", "Messages in memory", "Memory", "bytes", listed=False),
