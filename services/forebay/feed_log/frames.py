@@ -18,7 +18,7 @@ from forebay.msgstore.errors import FormatError
 
 MAGIC = b"\xfb\x5a"
 MAX_BODY = 1 << 16
-"""A larger length field indicates damage."""
+"""Maximum size of a frame's body in bytes. A larger length field indicates damage."""
 VERSION = 1
 
 _PREFIX = Struct(">2sI")
@@ -42,7 +42,10 @@ class Gap(NamedTuple):
 
 
 def frame_prefix(checked: bytes) -> bytes:
-    """Return the magic and checksum that precede `checked`, which is the length field followed by the body."""
+    """Return the first bytes of a feed log frame: the magic number and the checksum of `checked`.
+
+    `checked` is the rest of the frame, that is, the length field and the body.
+    """
     return _PREFIX.pack(MAGIC, crc32c(checked))
 
 
@@ -58,7 +61,9 @@ def header(kind: bytes, number: int) -> bytes:
 
 
 def content_start(data: bytes, kind: bytes, name: str) -> int:
-    """Return the offset after the header, or 0 if the header is damaged, so that the frames can still be read.
+    """Return the offset at which the content of a feed log file begins, after the file's header.
+
+    If the header is damaged, return 0, so that the remaining frames can still be read.
 
     Raises `FormatError` if the header is valid but has a different kind or version.
     """
@@ -80,7 +85,11 @@ def scan(data: bytes, gaps: list[Gap], start: int) -> Iterator[tuple[int, int]]:
 
 
 def valid_runs(data: bytes, gaps: list[Gap], start: int) -> Iterator[list[int]]:
-    """Like `scan`, but yield runs of adjacent frames: each frame's start offset, then the end of the last."""
+    """Scan a feed log file's data, and yield a list of offsets for each undamaged stretch of frames.
+
+    The list has the start offset of each frame, followed by the end offset of the last frame. Damaged byte ranges are
+    appended to `gaps`. If the data is damaged at `start`, the first list is just `[start]`, with no frames.
+    """
     at, size = start, len(data)
     while at < size:
         run = _run(data, at)

@@ -21,7 +21,7 @@ SLOT_MASK = SEGMENT_ENTRIES - 1
 KIND = b"FBFL"
 DIRECTORY = "log"
 MAX_GROUP = 255
-"""Group names are truncated to this many bytes. They are used for reports, not for routing."""
+"""Maximum bytes of a newsgroup name in a record. Longer names are truncated, since they serve only reports."""
 
 _RECORD = Struct(">IQQIBBB")
 _BODY = Struct(">QQIBBB")
@@ -31,9 +31,9 @@ class LogRecord(NamedTuple):
     """An accepted article to append to the log."""
 
     message_id: bytes
-    """Includes the angle brackets. At most 250 bytes (RFC 3977, section 3.6)."""
+    """The article's Message-ID with its angle brackets, at most 250 bytes (RFC 3977, section 3.6)."""
     arrival: int
-    """Milliseconds since the epoch."""
+    """Arrival time in milliseconds since the epoch."""
     size: int
     """Size in wire format, in bytes."""
     group: bytes
@@ -51,17 +51,17 @@ class Entry(NamedTuple):
     message_id: bytes
     group: bytes
     peers: bytes
-    """Little-endian bitmap."""
+    """Little-endian bitmap of the peers that were chosen when the article was accepted."""
 
 
 class EncodedRecords(NamedTuple):
-    """Encoded records, together with the fields that stay in memory."""
+    """Article records encoded for appending to the feed log, with the fields that are also kept in memory."""
 
     data: bytes
     starts: list[int]
     """Offset of each record in `data`."""
     bits: bytes
-    """The peer bitmaps, `width` bytes per record."""
+    """For each record, a bitmap of the peers that should receive its article. Each bitmap has `width` bytes."""
     width: int
     groups: list[bytes]
     sizes: list[int]

@@ -3,7 +3,7 @@
 from hashlib import blake2b
 
 _EMPTY = blake2b(digest_size=16)
-"""Copying a hash object is faster than creating one."""
+"""A hash object without input, which `message_key` copies because that is faster than creating one."""
 
 
 def message_key(message_id: bytes) -> bytes:

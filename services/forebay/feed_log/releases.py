@@ -1,11 +1,14 @@
-"""The format of the ownership journal, which records released articles and each peer's checkpoint.
+"""The format of the ownership journal, which records the articles that each peer no longer needs.
+
+A release frame lists ranges of articles that a peer no longer needs, by their index (slot) in one log segment. A
+checkpoint frame stores an article sequence number for a peer. Numbers in parentheses are sizes in bytes:
 
     ownership/<number>.journal = header | frames
     release    = "R" | segment (8) | peer (2) | runs: first slot (2), last slot (2) each
     checkpoint = "C" | peer (2) | seq (8)
 
-A release only clears bits, so replaying it twice, or for a deleted segment, has no effect. If several journals exist,
-the one with the highest number is current.
+A release only clears bits in the bitmaps of the peers that need each article. Replaying it twice, or for a deleted
+segment, therefore has no effect. If several journals exist, the one with the highest number is current.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
@@ -35,7 +38,7 @@ def journal_number(name: str) -> int | None:
 
 
 def runs(slots: Iterable[int]) -> list[Run]:
-    """Group slots into (start, stop) runs of consecutive values."""
+    """Group article indexes within a log segment into (start, stop) ranges of consecutive values."""
     found: list[Run] = []
     start = stop = -1
     for slot in sorted(slots):
@@ -48,19 +51,28 @@ def runs(slots: Iterable[int]) -> list[Run]:
 
 
 def releases(number: int, peer: int, cleared: Sequence[Run]) -> Iterator[bytes]:
-    """Encode the frames that release runs of slots in segment `number` for one peer."""
+    """Encode journal frames which record that a peer no longer needs some articles of log segment `number`.
+
+    `cleared` has the ranges of their indexes in the segment.
+    """
     for first in range(0, len(cleared), _MAX_RUNS):
         ends = [slot for start, stop in cleared[first : first + _MAX_RUNS] for slot in (start, stop - 1)]
         yield frame(_RELEASE.pack(b"R", number, peer) + pack(f">{len(ends)}H", *ends))
 
 
 def checkpoints(seqs: dict[int, int]) -> Iterator[bytes]:
-    """Encode one checkpoint frame per peer."""
+    """Encode a journal frame for each peer's checkpoint.
+
+    `seqs` maps peer numbers to article sequence numbers, and negative ones are skipped.
+    """
     return (frame(_CHECKPOINT.pack(b"C", peer, seq)) for peer, seq in seqs.items() if seq >= 0)
 
 
 def state(segments: Sequence[SegmentBits], seqs: dict[int, int]) -> list[bytes]:
-    """Encode the complete current state, for a new journal."""
+    """Encode the frames with which a new journal file starts.
+
+    They record each peer's checkpoint, and all articles that each peer no longer needs.
+    """
     frames = list(checkpoints(seqs))
     for segment in segments:
         for peer in segment.peers:
@@ -69,7 +81,7 @@ def state(segments: Sequence[SegmentBits], seqs: dict[int, int]) -> list[bytes]:
 
 
 def replay(data: bytes, at: int, end: int, segments: dict[int, SegmentBits], seqs: dict[int, int]) -> None:
-    """Apply one frame."""
+    """Apply the journal frame at `data[at:end]` to the segments' bitmaps or to the checkpoints in `seqs`."""
     body = data[at + BODY_OFFSET : end]
     if body[:1] == b"R":
         _, number, peer = _RELEASE.unpack_from(body)

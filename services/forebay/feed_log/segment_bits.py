@@ -17,16 +17,24 @@ _CLEAR_RUN = pattern(rb"\0+")
 
 
 class SegmentBits:
-    """A peer bitmap and a group number for each entry of a segment.
+    """Records which peers still need each article of one feed log segment, and each article's newsgroup number.
 
-    An entry is addressed by its slot, the low 14 bits of its sequence number. `slots` is a plain range until compaction
-    removes entries. Bulk operations slice one peer's byte out of every entry, so that the loop runs in C.
+    Each article has a bitmap with one bit per peer. An article is identified by its index in the segment (its slot),
+    which is the low 14 bits of its sequence number. `slots` lists the indexes that are present. It is a `range` until
+    compaction removes articles.
+
+    All bitmaps are in one byte array. Bulk operations for a peer use a strided slice of that array, so that the loop
+    runs in C.
     """
 
     def __init__(
         self, number: int, slots: Sequence[int], bits: bytes | bytearray, width: int, groups: "array[int]"
     ) -> None:
-        """`bits` has `width` bytes per entry, little-endian. `slots` must be ascending."""
+        """Create the bitmaps that say which peers need each article of log segment `number`.
+
+        `slots` has the articles' indexes in the segment, in ascending order. `bits` has a little-endian bitmap of
+        `width` bytes for each article.
+        """
         self.number = number
         self.slots = slots
         self.width = width
@@ -34,26 +42,29 @@ class SegmentBits:
         self._bits = bytearray(bits)
 
     def __len__(self) -> int:
-        """Return the number of entries, including released ones."""
+        """Return the number of articles in the segment, including those that no peer needs any more."""
         return len(self.slots)
 
     @property
     def base(self) -> int:
-        """The sequence number of slot 0."""
+        """The first article sequence number that this log segment covers."""
         return self.number << SEGMENT_BITS
 
     @property
     def peers(self) -> range:
-        """The peer numbers that fit in the bitmap."""
+        """The range of peer numbers for which each article's bitmap has a bit."""
         return range(self.width * 8)
 
     @property
     def dead(self) -> bool:
-        """Whether every entry has been released by every peer."""
+        """Whether no peer needs any article of this log segment any more."""
         return self._bits.count(0) == len(self._bits)
 
     def extend(self, bits: bytes, width: int, groups: Iterable[int]) -> None:
-        """Append entries. The segment must not have been compacted."""
+        """Add new articles to the end of the segment, which must not have been compacted.
+
+        For each article, `bits` has a bitmap of the peers that need it, and `groups` has its newsgroup number.
+        """
         if width > self.width:
             self._bits = bytearray(_widen(self._bits, self.width, width))
             self.width = width
@@ -80,18 +91,21 @@ class SegmentBits:
         return self._holds_run(peer, slots) or all(self.holds(peer, slot) for slot in slots)
 
     def group(self, slot: int) -> int:
-        """Return the article's group number, or 0 if it is unknown."""
+        """Return the newsgroup number of the article at this index in the segment, or 0 if it is unknown."""
         ordinal = self._ordinal(slot)
         return self.groups[ordinal] if ordinal >= 0 else 0
 
     def groups_of(self, slots: Sequence[int]) -> Iterable[int]:
-        """Return the group number for each slot."""
+        """Return the newsgroup number of the article at each of these indexes in the segment."""
         if isinstance(self.slots, range) and max(slots, default=0) < len(self.slots):
             return map(self.groups.__getitem__, slots)
         return map(self.group, slots)
 
     def clear(self, peer: int, slots: list[int]) -> list[int]:
-        """Clear the peer's bit in the given slots, and return the distinct slots in which it was set."""
+        """Mark the articles at these indexes as no longer needed by a peer.
+
+        Return the distinct indexes of those that it still needed.
+        """
         if peer not in self.peers:
             return []
         if self._holds_run(peer, slots):
@@ -107,7 +121,10 @@ class SegmentBits:
         return cleared
 
     def _holds_run(self, peer: int, slots: list[int]) -> bool:
-        """Return whether the slots are consecutive and all have the peer's bit set. This is the fast path."""
+        """Return whether `slots` are consecutive article indexes, and the peer needs all of those articles.
+
+        Consecutive indexes can be checked at once, which is faster than checking each article.
+        """
         count = len(slots)
         if not count or not isinstance(self.slots, range) or slots != list(range(slots[0], slots[0] + count)):
             return False
@@ -115,7 +132,7 @@ class SegmentBits:
         return column.translate(_TEST[peer & 7]).count(1) == count
 
     def clear_run(self, peer: int, start: int, stop: int) -> None:
-        """Clear the peer's bit in the slots from `start` up to but excluding `stop`."""
+        """Mark the articles at the indexes from `start` up to but excluding `stop` as no longer needed by a peer."""
         if peer not in self.peers:
             return
         first, last = bisect_left(self.slots, start), bisect_left(self.slots, stop)
@@ -123,16 +140,19 @@ class SegmentBits:
         self._bits[column] = self._bits[column].translate(_CLEAR[peer & 7])
 
     def owed(self, peer: int, start: int = 0) -> Iterator[int]:
-        """Yield the slots from `start` onward that the peer still needs."""
+        """Yield the indexes in the segment, from `start` onward, of the articles that the peer still needs."""
         first = bisect_left(self.slots, start)
         return compress(self.slots[first:], self._column(peer, first))
 
     def count_owed(self, peer: int, start: int = 0) -> int:
-        """Count the slots from `start` onward that the peer still needs."""
+        """Count the articles that the peer still needs, from index `start` of the segment onward."""
         return self._column(peer, bisect_left(self.slots, start)).count(1)
 
     def owed_bytes(self, sizes: Sequence[int]) -> dict[int, int]:
-        """Return the total size of the articles that each peer needs among the last entries, which have `sizes`."""
+        """Return, by peer number, the total size of the newest articles that the peer still needs.
+
+        `sizes` has the sizes of those newest articles.
+        """
         first, totals = len(self) - len(sizes), {}
         for byte_index in range(self.width):
             column = self._bits[first * self.width + byte_index :: self.width]
@@ -143,18 +163,21 @@ class SegmentBits:
         return totals
 
     def clear_runs(self, peer: int) -> list[tuple[int, int]]:
-        """Return the (start, stop) runs of slots in which the peer's bit is clear. Runs may span removed entries."""
+        """Return the (start, stop) index ranges of the articles that a peer does not need.
+
+        A range may span articles that compaction has removed.
+        """
         spans = (match.span() for match in _CLEAR_RUN.finditer(self._column(peer, 0)))
         return [(self.slots[start], self.slots[stop - 1] + 1) for start, stop in spans]
 
     def counts(self) -> Iterator[tuple[int, int]]:
-        """Yield each slot with the number of peers that still need it."""
+        """Yield each article's index in the segment, with the number of peers that still need the article."""
         columns = [self._bits[byte_index :: self.width].translate(_COUNT) for byte_index in range(self.width)]
         counts = columns[0] if len(columns) == 1 else map(sum, zip(*columns, strict=True))
         return zip(self.slots, counts, strict=True)
 
     def live(self) -> list[int]:
-        """Return the slots that any peer still needs."""
+        """Return the indexes in the segment of the articles that any peer still needs."""
         columns = (int.from_bytes(self._bits[byte_index :: self.width], "little") for byte_index in range(self.width))
         return list(compress(self.slots, reduce(or_, columns).to_bytes(len(self), "little")))
 
@@ -163,7 +186,7 @@ class SegmentBits:
         return SegmentBits(self.number, self.slots, self._bits, self.width, self.groups)
 
     def keep(self, slots: Sequence[int]) -> "SegmentBits":
-        """Return a copy that contains only the given slots."""
+        """Return a copy that contains only the articles at the given indexes of the segment."""
         width = self.width
         ordinals = [ordinal for _, ordinal in self._ordinals(slots)]
         bits = b"".join(self._bits[ordinal * width : (ordinal + 1) * width] for ordinal in ordinals)
@@ -171,7 +194,7 @@ class SegmentBits:
         return SegmentBits(self.number, array("H", slots), bits, width, groups)
 
     def _column(self, peer: int, first: int) -> bytes:
-        """Return one byte per entry from ordinal `first`: 1 if the peer's bit is set, otherwise 0."""
+        """Return one byte per entry from list position `first` on: 1 if the peer needs the article, otherwise 0."""
         if peer not in self.peers:
             return bytes(len(self) - first)
         return bytes(self._bits[self._byte_offset(peer, first) :: self.width]).translate(_TEST[peer & 7])
@@ -186,7 +209,10 @@ class SegmentBits:
         return ordinal if ordinal < len(self.slots) and self.slots[ordinal] == slot else -1
 
     def _ordinals(self, slots: Iterable[int]) -> Iterator[tuple[int, int]]:
-        """Yield (slot, ordinal) for each slot that has an entry."""
+        """Yield (article index, position of its bitmap in the array) for each of these article indexes.
+
+        Articles that are not present, for example after a compaction, are skipped.
+        """
         if isinstance(self.slots, range):
             known = [slot for slot in slots if slot < len(self.slots)]
             return zip(known, known, strict=True)
