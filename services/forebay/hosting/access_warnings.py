@@ -23,7 +23,7 @@ def access_warnings(services: Sequence[Service]) -> Iterator[tuple[Service, Warn
         for warning in _unknown_words(service):
             yield service, warning
         refused = refused_exports(service, exported)
-        clients = [each for each in restricted if each not in refused and _is_open(service, each)]
+        clients = [client for client in restricted if client not in refused and _is_open(service, client)]
         # The methods of a Shovel only show its status.
         if clients and not isinstance(service, Shovel):
             yield service, _open_to(service, clients, restricted[clients[0]])
@@ -47,7 +47,10 @@ def _is_open(service: Service, client: str) -> bool:
 
 
 def _names(service: Service, client: str) -> bool:
-    """Return whether the service has a rule for a client by its name or by `@clients`, rather than by a glob."""
+    """Return whether the service's access rules name a client explicitly.
+
+    A rule counts if it has the client's name or `@clients`. A rule that only matches through a glob does not count.
+    """
     namespace = service.metadata.namespace
     rules = with_named_clients(service.spec.access, namespace, service.spec.clients)
     return any(rule.principal == client_principal(client, namespace) for rule in rules)
@@ -70,7 +73,10 @@ def _open_to(service: Service, clients: Sequence[str], restricting: Service) -> 
 
 
 def _unknown_words(service: Service) -> Iterator[WarningRule]:
-    """Warn of misspelled words. They cannot be errors, because earlier releases accept them."""
+    """Yield warnings about unknown `@` principals and roles.
+
+    They are not errors, because earlier releases accept them.
+    """
     words, roles = (CLIENTS, FOREBAY), ROLES[service.kind]
     unknown: dict[str, str] = {}
     for rule in service.spec.access:

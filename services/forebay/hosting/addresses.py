@@ -41,11 +41,14 @@ def names_by_address(
     resources: Iterable[ServiceResource], address_of: Callable[[ServiceResource], str] = grpc_address
 ) -> dict[str, str]:
     """Return the kind and name of local services, by gRPC address."""
-    return {address_of(each): f"{each.kind} {each.metadata.name}" for each in resources}
+    return {address_of(resource): f"{resource.kind} {resource.metadata.name}" for resource in resources}
 
 
 def cluster_address(resource: ServiceResource, replica: int | None) -> str:
-    """Return the in-cluster gRPC address of a service, or of one of its pods with the name in its certificate."""
+    """Return the in-cluster gRPC address of a service or, if `replica` is given, of one of its pods.
+
+    A pod's address starts with the Service's name and `@`. Clients verify the TLS certificate against that name.
+    """
     main, namespace = f"{resource.metadata.name}-{resource.kind.lower()}", resource.metadata.namespace
     service, port = f"{main}.{namespace}.svc", resource.spec.listeners.grpc.port
     if replica is None:
@@ -54,13 +57,18 @@ def cluster_address(resource: ServiceResource, replica: int | None) -> str:
 
 
 def service_aliases(resources: Iterable[ServiceResource], namespace: str) -> dict[str, str]:
-    """Map the names by which Routers and ConduitNodes reach each other in a cluster to their local addresses."""
+    """Map the Kubernetes Service names of a namespace's Routers and ConduitNodes to their local addresses.
+
+    Manifests that refer to these services by their names in a cluster then also work under `forebay up`.
+    """
     aliases = {}
-    for each in (resource for resource in resources if resource.metadata.namespace == namespace):
-        if isinstance(each, Router):
-            aliases[f"{each.metadata.name}-router"] = connect_address(each.spec.listeners.grpc.address or "")
-        elif isinstance(each, ConduitNode):
-            aliases[f"{each.metadata.name}-conduitnode-pods"] = connect_address(each.spec.listeners.udp.address or "")
+    for service in (resource for resource in resources if resource.metadata.namespace == namespace):
+        if isinstance(service, Router):
+            aliases[f"{service.metadata.name}-router"] = connect_address(service.spec.listeners.grpc.address or "")
+        elif isinstance(service, ConduitNode):
+            aliases[f"{service.metadata.name}-conduitnode-pods"] = connect_address(
+                service.spec.listeners.udp.address or ""
+            )
     return aliases
 
 

@@ -32,14 +32,17 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class JobCommand(NamedTuple):
-    """The arguments of a job, or the reason why it cannot run."""
+    """The command-line arguments of a continuous archive's Spark job, or the reason why the job cannot run."""
 
     arguments: Sequence[str] = ()
     problem: str = ""
 
 
 def local_output(spec: CompactionSpec, data: Path) -> str:
-    """Return where the table is. A claim in `spec.volumes` is the directory `volumes/CLAIM` of the data directory."""
+    """Return the local path or the URI to which an archive job writes its table.
+
+    Each PersistentVolumeClaim in `spec.volumes` is replaced by the directory `volumes/CLAIM` in the data directory.
+    """
     if is_in_bucket(spec.output):
         return spec.output
     path = PurePosixPath(posixpath.normpath(spec.output.removeprefix("file://")))
@@ -53,7 +56,7 @@ def local_output(spec: CompactionSpec, data: Path) -> str:
 def job_command(
     compaction: Compaction, services: Mapping["Identity", "ServiceResource"], hosting: HostOptions
 ) -> JobCommand:
-    """Return the command that archives from the `services` of this process."""
+    """Return the Spark job's arguments for a continuous archive of Stores that run in this process."""
     spec, addresses = compaction.spec, {}
     if spec.output == CompactionSpec.model_fields["output"].default:
         return JobCommand(problem="spec.output is missing; set it to a directory or a URI in object storage")
@@ -73,7 +76,7 @@ def job_command(
 
 
 class LocalArchive:
-    """One continuous archive."""
+    """Runs the Spark job of one continuous archive, and restarts it whenever it exits."""
 
     def __init__(self, name: str, command: JobCommand) -> None:
         self.command = command
@@ -121,7 +124,7 @@ class LocalArchive:
 
     def _report(self, progress: dict[str, Any]) -> None:
         if self.status["lastRun"]["state"] != "Running":
-            output = next(each for each in self.command.arguments if each.startswith("--output="))
+            output = next(argument for argument in self.command.arguments if argument.startswith("--output="))
             self._log.info("the archive is running", output=output.partition("=")[2])
             self._record("Running")
         known = set(_errors(self.status.get("archive", {})))
@@ -136,12 +139,12 @@ class LocalArchive:
 
 
 def _errors(progress: Mapping[str, Any]) -> Iterator[str]:
-    yield from (f"{each['queue']}: {each['error']}" for each in progress.get("queues", ()) if "error" in each)
-    for each in progress.get("queues", ()):
-        if each.get("gaps"):
-            yield f"{each['queue']}: messages or changes are missing from the archive; see `forebay spark gaps`"
-        if each.get("misfitPercent", 0) >= HIGH_MISFIT_PERCENT:
-            yield f"{each['queue']}: many of the latest rows do not fit the schema; see the column body_error"
+    yield from (f"{queue['queue']}: {queue['error']}" for queue in progress.get("queues", ()) if "error" in queue)
+    for queue in progress.get("queues", ()):
+        if queue.get("gaps"):
+            yield f"{queue['queue']}: messages or changes are missing from the archive; see `forebay spark gaps`"
+        if queue.get("misfitPercent", 0) >= HIGH_MISFIT_PERCENT:
+            yield f"{queue['queue']}: many of the latest rows do not fit the schema; see the column body_error"
     if progress.get("figures", {}).get("rowsRejected"):
         yield "rows that violate the table's constraints are kept in its _forebay/QUEUE/rejected"
     if "error" in progress:
@@ -149,7 +152,7 @@ def _errors(progress: Mapping[str, Any]) -> Iterator[str]:
 
 
 class LocalArchives:
-    """The continuous archives in the manifests."""
+    """Runs a Spark job for each continuous archive in the manifests."""
 
     def __init__(self, services: Mapping["Identity", "ServiceResource"], hosting: HostOptions) -> None:
         self.jobs: dict[Identity, LocalArchive] = {}
@@ -159,9 +162,9 @@ class LocalArchives:
     async def apply(self, compactions: Sequence[Compaction]) -> None:
         """Start, replace and stop jobs to match the resources."""
         wanted = {
-            each.identity: job_command(each, self._services, self._hosting)
-            for each in compactions
-            if each.spec.is_continuous and not each.spec.suspend
+            compaction.identity: job_command(compaction, self._services, self._hosting)
+            for compaction in compactions
+            if compaction.spec.is_continuous and not compaction.spec.suspend
         }
         await self._stop([identity for identity, job in self.jobs.items() if wanted.get(identity) != job.command])
         for identity in wanted.keys() - self.jobs.keys():
@@ -170,9 +173,10 @@ class LocalArchives:
     async def follow(
         self, group: "ServiceGroup", files: Sequence[Path], on_read: Callable[[Manifests], None] = lambda _: None
     ) -> None:
-        """Run the jobs until cancelled, and read the files again whenever the services get a new configuration.
+        """Run the archive jobs until cancelled, and update them whenever the services get a new configuration.
 
-        That configuration is not used itself: any client may have sent it, and `sparkConf` can run any program.
+        For an update, the job definitions are read again from the local manifest files. They are not taken from the new
+        configuration, because any client may have sent it, and a job's `sparkConf` can run arbitrary programs.
         """
 
         def revisions() -> list[int]:
@@ -205,7 +209,10 @@ class LocalArchives:
 async def run_archives(
     group: "ServiceGroup", config: "ServiceGroupConfig", on_read: Callable[[Manifests], None]
 ) -> AsyncIterator[LocalArchives]:
-    """Run the continuous archives of a group's manifests for the block. `on_read` gets reloaded manifests."""
+    """Run the Spark jobs of a service group's continuous archives for the duration of the block.
+
+    `on_read` is called with the manifests whenever they are read again.
+    """
     archives = LocalArchives(group.resources, config.hosting)
     task = asyncio.ensure_future(archives.follow(group, config.files, on_read))
     try:

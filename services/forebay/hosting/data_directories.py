@@ -13,15 +13,16 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 def siblings(directory: Path) -> list[Path]:
-    """Return the other `NAMESPACE.NAME` directories beside one."""
+    """Return the data directories of other services, named `NAMESPACE.NAME`, that are beside `directory`."""
     found = directory.parent.glob("[a-z0-9]*.*")
     return sorted(path for path in found if path.is_dir() and path.name.count(".") == 1 and path != directory)
 
 
 async def adopt_volume(directory: Path) -> None:
-    """Take over the data that a pod's volume holds under another namespace or name, as a restored volume does.
+    """Rename a data directory that was created under another namespace or name to `directory`.
 
-    Raises `ConfigurationError` if there are several candidates, and `SettingsError` if the candidate is in use.
+    A service can then use the data on a volume that was restored under a new name. Raises `ConfigurationError` if the
+    volume has several such directories, and `SettingsError` if the directory is in use.
     """
     if former := _former(directory):
         lock = DataDirectoryLock(former)
@@ -38,7 +39,10 @@ async def adopt_volume(directory: Path) -> None:
 
 
 def warn_of_unused(used: Collection[Path]) -> None:
-    """Log the directories that a mistyped or changed service name has left behind. They are never deleted."""
+    """Warn about data directories that no configured service uses, as after a service was renamed or mistyped.
+
+    They are never deleted.
+    """
     for path in sorted({path for directory in used for path in siblings(directory)}.difference(used)):
         remedy = "correct the service's name, or stop it and rename the directory to NAMESPACE.NAME"
         log.warning("a data directory belongs to no configured service", directory=str(path), remedy=remedy)

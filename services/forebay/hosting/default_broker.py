@@ -32,13 +32,13 @@ URLS = {
     "ws": "ws://{mqtt_login}{address}/mqtt",
     "management": "http://{login}{address}/api/overview",
 }
-"""The listeners that require a login. They can be turned off."""
+"""URL template for each of the default broker's listeners that require a login. `--port` can turn these off."""
 LISTENERS = ("grpc", "health", *URLS)
 
 
 @dataclass(frozen=True)
 class Login:
-    """The user that replaces guest."""
+    """The credentials that replace the default broker's guest user."""
 
     username: str
     password: str = field(repr=False)
@@ -87,7 +87,7 @@ def parse_host(text: str) -> str:
 
 
 class DefaultBroker:
-    """Its manifests, its URLs, and the checks that precede its start."""
+    """The Store that `forebay up` runs without a file: its manifests, its URLs, and the checks before its start."""
 
     def __init__(self, hosting: HostOptions, host: str, ports: Mapping[str, int | None], login: Login | None) -> None:
         """Build the manifests. Raises `InputError`."""
@@ -124,11 +124,17 @@ class DefaultBroker:
         [self._store] = self.manifests.of(Store)
 
     def _host_of(self, listener: str) -> str:
-        """Return the address to listen on. The health port has no login."""
+        """Return the host address on which one of the broker's listeners accepts connections.
+
+        The health port requires no login, so it stays on loopback even if the broker is open to other machines.
+        """
         return LOOPBACK if listener == "health" and self.is_public else self.host
 
     def urls(self) -> dict[str, str]:
-        """Return what clients connect to, by listener. A chosen password is left out, since output is often logged."""
+        """Return the address or URL for clients of each of the broker's listeners, by listener name.
+
+        A password that the user has chosen is left out, since output is often logged.
+        """
         login = f"{quote(self._login.username, safe='')}:${PASSWORD}@" if self._login else "guest:guest@"
         urls = {"grpc": join_host_port(connect_address(self.host), self._addresses["grpc"].port)}
         for name, template in URLS.items():
@@ -143,7 +149,7 @@ class DefaultBroker:
         return self._login is not None
 
     def notes(self) -> Iterator[str]:
-        """Yield what the URLs do not show."""
+        """Yield the notes and warnings that are printed at startup below the URLs."""
         if self.is_public:
             public = (name for name, address in self._addresses.items() if not address.is_loopback)
             yield f"Listening for other machines on {self.host}: {', '.join(public)}."
@@ -159,7 +165,11 @@ class DefaultBroker:
             )
 
     def check_data(self) -> None:
-        """Raise `InputError` if the data belongs to manifests. A forgotten -f must not detach their queues."""
+        """Raise `InputError` if the data directory belongs to a Store that was started from manifest files.
+
+        The user has probably forgotten the `-f` option. The built-in default configuration lacks that Store's queues,
+        so starting with it would take them out of service.
+        """
         data = self._hosting.data
         own = set(map(resource_key, self.manifests.resources))
         others = sorted(key for key in read_uids(data / UIDS_FILE) if key.startswith("Store") and key not in own)
@@ -183,7 +193,7 @@ class DefaultBroker:
                 raise CliError(problems[-1], f"Choose a port above 1023 with --port {name}=PORT.")
             if error != errno.EADDRINUSE:
                 raise CliError(problems[-1], "Set --listen to an address of this machine.")
-            # The next port would not do: 7673 is that of the relay.
+            # Suggest a port that is 100 higher, because the next one, such as 7673, may be the relay's.
             options.append(f"--port {name}={address.port + 100 if address.port < 65000 else 'PORT'}")
         if problems:
             raise CliError("\n  ".join(problems), f"{STOP_OTHER}, or add: {' '.join(options)}")

@@ -1,4 +1,4 @@
-"""Finds the warnings about manifests: those of `forebay.api.warning_rules`, and those that need other resources."""
+"""Finds risky settings in manifests, by the rules of `forebay.api.warning_rules` and by comparing resources."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -46,15 +46,18 @@ class Risk(NamedTuple):
 
 
 def unchosen_defaults(manifests: Manifests) -> list[Risk]:
-    """Return the warnings in the order of the resources, whose parents may be missing."""
+    """Return warnings about manifest fields that were left at a risky default, in resource order.
+
+    It is not an error if a resource's parent, such as a queue's Store, is absent from the manifests.
+    """
     checker = _Checker(manifests)
     return [Risk(resource, violation) for resource in manifests.resources for violation in checker.check(resource)]
 
 
 def cluster_risks(manifests: Manifests) -> list[Risk]:
-    """Like `unchosen_defaults`, and add what matters only in a cluster: open access, and small volumes."""
-    exposed = [Risk(each, violation) for each in manifests.resources for violation in warnings_of(each, EXPOSURES)]
-    small = [Risk(each, found) for each in manifests.of(Spill) for found in warnings_of(each, _small_volume(each))]
+    """Return the warnings for a cluster: those about risky defaults, open access and small volumes."""
+    exposed = [Risk(item, violation) for item in manifests.resources for violation in warnings_of(item, EXPOSURES)]
+    small = [Risk(spill, found) for spill in manifests.of(Spill) for found in warnings_of(spill, _small_volume(spill))]
     return [*exposed, *small, *_access_risks(manifests), *unchosen_defaults(manifests)]
 
 
@@ -62,16 +65,16 @@ def _access_risks(manifests: Manifests) -> Iterator[Risk]:
     from forebay.hosting.access_warnings import access_warnings  # It loads the protos of all services.
 
     namespaces: defaultdict[str, list[Service]] = defaultdict(list)
-    for each in manifests.resources:
-        if isinstance(each, Service):
-            namespaces[each.metadata.namespace].append(each)
+    for resource in manifests.resources:
+        if isinstance(resource, Service):
+            namespaces[resource.metadata.namespace].append(resource)
     for services in namespaces.values():
         for service, rule in access_warnings(services):
             yield from (Risk(service, violation) for violation in warnings_of(service, [rule]))
 
 
 def summarize(risks: Sequence[Risk], lister: str = "forebay validate") -> list[str]:
-    """Return the first warnings, for a command whose own output they must not bury."""
+    """Format the first `MAX_SHOWN` warnings and a count of the rest, so that they do not bury a command's output."""
     lines = [str(risk) for risk in risks[:MAX_SHOWN]]
     if len(risks) > MAX_SHOWN:
         lines.append(f"{len(risks) - MAX_SHOWN:,} more; `{lister}` lists them all")
@@ -79,7 +82,7 @@ def summarize(risks: Sequence[Risk], lister: str = "forebay validate") -> list[s
 
 
 class _Checker:
-    """Gives each resource's checks the related resources that they need."""
+    """Checks a resource for risky defaults, taking the related resources in the manifests into account."""
 
     def __init__(self, manifests: Manifests) -> None:
         self._secrets = manifests.secrets
@@ -92,7 +95,7 @@ class _Checker:
         for policy in manifests.of(StorePolicy):
             with suppress(FieldError):  # The Store does not apply it either.
                 policies[*_store_of(policy), policy.spec.virtual_host].append(Policy.of(policy))
-        self._matchers = {host: PolicyMatcher(each) for host, each in policies.items()}
+        self._matchers = {host: PolicyMatcher(found) for host, found in policies.items()}
 
     def _policies_of(self, queue: StoreQueue) -> list[Policy]:
         host, name = split(queue.qualified_name)
@@ -117,11 +120,14 @@ class _Checker:
         return self._secrets.get(f"{namespace}/{reference.name}", {}).get(reference.key)
 
     def _is_safe(self, queue: StoreQueue, field: str) -> bool:
-        """Return whether other resources show that a warning does not apply."""
+        """Return whether a risky default in a queue's `field` is harmless, so that it needs no warning.
+
+        For example, a missing dead-letter setting is harmless if a policy that matches the queue supplies one.
+        """
         if field == "spec.overflow":
-            return any(each.spec.overflow or each.spec.dead_letter for each in self._policies_of(queue))
+            return any(policy.spec.overflow or policy.spec.dead_letter for policy in self._policies_of(queue))
         if field == "spec.deadLetter":
-            return any(each.spec.dead_letter for each in self._policies_of(queue))
+            return any(policy.spec.dead_letter for policy in self._policies_of(queue))
         if field == "spec.alwaysPersistent" and (store := self._stores.get(_store_of(queue))):
             # Only AMQP clients publish transient messages by default.
             return not (store.spec.listeners.amqp or store.spec.listeners.amqps)
@@ -143,7 +149,10 @@ def _small_volume(spill: Spill) -> Iterator[WarningRule]:
 
 
 def _unreachable_threshold(compaction: Compaction, spill: Spill | None) -> Iterator[Violation]:
-    """Warn of a size that unpacked entries never have, because a Spill that is filling gets packed first."""
+    """Warn if a Compaction's size threshold is too large to be reached in its Spill's memory.
+
+    Compaction then starts only when the Spill is filling up.
+    """
     size = compaction.spec.threshold.size if compaction.spec.threshold else None
     if not (size and spill and spill.spec.managed):
         return

@@ -25,7 +25,10 @@ def build_document(manifests: Manifests, revision: int) -> ConfigDocument:
 
 
 def next_revision(directory: Path, above: int = 0) -> int:
-    """Persist and return a revision that exceeds both `above` and all earlier ones of this data directory."""
+    """Return the next configuration revision number, and save it in the data directory.
+
+    It is higher than both `above` and the number saved before.
+    """
     path = directory / REVISION_FILE
     last = 0
     # An invalid file is safe to ignore: running services report their revision, and a new one accepts any.

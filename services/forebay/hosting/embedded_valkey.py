@@ -35,11 +35,15 @@ PROBE_SECONDS = 2.0
 HANG_SECONDS = 30.0
 """Timeout of a health probe."""
 STEADY_SECONDS = 60.0
-"""Uptime after which the restart backoff is reset."""
+"""Seconds that the embedded Valkey must have run for its restart backoff to be reset."""
 BACKOFF = BackoffSettings(0.1, 5.0)
 LOG, LOCK = "log", "lock"
 OWNER = "owner"
-"""A file beside the socket that identifies the data directory: a copied lock file names the original's server."""
+"""Name of a file next to the Valkey server's socket that identifies the server's data directory.
+
+The lock file in a data directory names the server's process and socket. In a copy of the directory, it still names
+those of the original, and this file reveals the mismatch.
+"""
 CONTENT_LIMIT = 4096
 
 log = structlog.stdlib.get_logger(__name__)
@@ -56,11 +60,11 @@ class EmbeddedValkey:
     """
 
     def __init__(self, directory: Path, limits: Mapping[str, str]) -> None:
-        """`limits` are server settings that can be changed at run time."""
+        """Start a server for `directory`. `limits` are server settings that can be changed at run time."""
         self.directory = directory
         self.limits = limits
         self.ready = asyncio.Event()
-        """Set while the server is up."""
+        """An event that is set while the embedded Valkey server is up."""
         self._sockets = Path(tempfile.mkdtemp(prefix="forebay-"))
         self._backoff = Backoff(BACKOFF, SystemClock(), Random())  # noqa: S311 jitter, not security
         self._failed: asyncio.Future[ValkeyError] = asyncio.get_running_loop().create_future()
@@ -145,7 +149,7 @@ class EmbeddedValkey:
             os.ftruncate(lock, 0)
 
     async def _repair(self, lock: int) -> bool:
-        """Repair a damaged append-only file. Returns whether there was one and it was repaired."""
+        """Try to repair the Valkey server's append-only file. Returns True if it was damaged and is now repaired."""
         process = await asyncio.create_subprocess_exec(
             *repair_command(str(get_binary_path()), str(self.directory.resolve())),
             stdout=asyncio.subprocess.PIPE,
@@ -242,7 +246,10 @@ def _identity(directory: Path) -> str:
 
 
 def owns_sockets(directory: Path, sockets: str) -> bool | None:
-    """Return whether a socket directory belongs to a data directory, or None if it does not name its owner."""
+    """Return whether the directory `sockets` belongs to the Valkey server of the data directory `directory`.
+
+    Returns None if it has no readable owner file.
+    """
     try:
         return Path(sockets, OWNER).read_text() == _identity(directory) if sockets else None
     except OSError:
@@ -250,9 +257,10 @@ def owns_sockets(directory: Path, sockets: str) -> bool | None:
 
 
 async def _take_over(lock: int, directory: Path) -> None:
-    """Lock the directory, stopping any server and removing any sockets that a killed `forebay` left behind.
+    """Lock a Valkey data directory, and clean up after a `forebay` process that was killed.
 
-    The lock holder is alive, so the process ID in the lock file cannot have been reused.
+    A Valkey server that is still running there is stopped, and its sockets are removed. It is safe to signal the
+    process ID in the lock file: the server still holds the lock, so it is alive and its ID has not been reused.
     """
     process, _, sockets = os.pread(lock, CONTENT_LIMIT, 0).decode(errors="replace").strip("\0\n").partition(" ")
     owned = owns_sockets(directory, sockets)

@@ -27,28 +27,43 @@ class HostOptions:
     http: str = ""
     """Address for health checks and metrics. If empty, the manifest's address is used."""
     login_host: str = ""
-    """Address on which gRPC without TLS serves other machines if they have a password."""
+    """Additional host address on which a service accepts gRPC calls from other machines without TLS.
+
+    Those callers must log in with a password. Empty if there is none.
+    """
     require_login: bool = False
-    """Whether the gRPC callers of a Store must log in on loopback too. With TLS, none is trusted anyway."""
+    """Whether a Store's gRPC callers must log in on loopback too. With TLS, loopback is never trusted anyway."""
 
     def trusted_socket(self, resource: ServiceResource) -> Path | None:
-        """Return the Unix socket on which a service trusts its callers, if it does not trust those on loopback."""
+        """Return the path of the Unix socket on which a Store accepts calls without a login.
+
+        Returns None unless logins are required on loopback and TLS is off.
+        """
         if self.tls or not (self.require_login and isinstance(resource, Store)):
             return None
         return self.data.absolute() / "sockets" / f"{resource.metadata.namespace}.{resource.metadata.name}"
 
     def local_address(self, resource: ServiceResource) -> str:
-        """Return the gRPC address at which the programs of this host call a service without a login."""
+        """Return the gRPC address at which programs on this machine can call a service without logging in.
+
+        That is the service's Unix socket if it has one, and otherwise its TCP address.
+        """
         socket = self.trusted_socket(resource)
         return f"unix:{socket}" if socket else grpc_address(resource)
 
     def client_address(self, resource: ServiceResource) -> str:
-        """Like `local_address`. With TLS, it includes a name from the certificate."""
+        """Return the address at which a client on this host calls a service.
+
+        With TLS, it includes a name from the certificate.
+        """
         name = certificate_name(self.tls) if self.tls else ""
         return f"{name}@{grpc_address(resource)}" if name else self.local_address(resource)
 
     def describe_trust(self, resource: ServiceResource) -> str:
-        """Return who may call a Store without a login; empty with TLS, where nobody may."""
+        """Return a startup notice that says who may call a Store without a login.
+
+        It is empty with TLS, where nobody may.
+        """
         if self.tls:
             return ""
         if self.trusted_socket(resource):
@@ -90,7 +105,7 @@ class HostOptions:
         )
 
     def _login_listen(self, resource: ServiceResource) -> str:
-        """Return the second address of gRPC, for logins with a password; empty if there is none."""
+        """Return the additional gRPC listen address for callers that log in with a password, or "" if there is none."""
         grpc = resource.spec.listeners.grpc
         if isinstance(resource, Store) and (grpcs := resource.spec.listeners.grpcs):
             return join_host_port(grpcs.address or grpc.address or EVERYWHERE, grpcs.port)
@@ -98,7 +113,10 @@ class HostOptions:
 
 
 def _memory_limit(resource: ServiceResource) -> int:
-    """Return a service's memory limit, or 0. gRPC needs it before the service is configured."""
+    """Return the memory limit in a service's manifest, or 0 if it has none.
+
+    It is read here because the gRPC server needs it before the service has applied its configuration.
+    """
     if isinstance(resource, Store):
         return resource.spec.memory.limit
     return 0 if isinstance(resource, Outfeed) else resource.spec.memory

@@ -14,16 +14,16 @@ from forebay.util.sizes import MEBIBYTE
 
 COMMAND = (sys.executable, "-m", f"{PROGRAM}.supervised")
 STOP_SECONDS = 5.0
-"""Time for a job to finish its batch. Killing it afterwards loses nothing."""
+"""Time that a Spark job gets to finish its batch when it is stopped. Killing it afterwards loses nothing."""
 MAX_LINE_BYTES = MEBIBYTE
 
 
 class JobExit(NamedTuple):
-    """The end of a job's process."""
+    """How a Spark job's process exited."""
 
     code: int
     cause: str
-    """A description for the case that it has failed, or should not have ended."""
+    """Description of the exit, for an error message."""
     figures: dict[str, Any]
 
 

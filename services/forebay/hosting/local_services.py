@@ -10,7 +10,10 @@ FILE = "services.json"
 
 @contextmanager
 def recorded(data: Path, services: Mapping[str, str]) -> Iterator[None]:
-    """Record the services' names by gRPC address for the block. After a crash, the record remains."""
+    """Write the running services' names and gRPC addresses to the data directory, for `forebay status`.
+
+    The file is deleted when the block ends, but remains after a crash.
+    """
     with suppress(OSError):  # A full disk must not keep the services from starting.
         (data / FILE).write_text(json.dumps(services))
     try:
@@ -20,7 +23,10 @@ def recorded(data: Path, services: Mapping[str, str]) -> Iterator[None]:
 
 
 def read_record(data: Path) -> dict[str, str]:
-    """Return the recorded names by gRPC address; none if there is no record."""
+    """Return the service names that `forebay up` has recorded, by gRPC address.
+
+    The result is empty if there is no readable record.
+    """
     try:
         return dict(json.loads((data / FILE).read_text()))
     except (OSError, ValueError, TypeError):

@@ -46,23 +46,30 @@ APPLIED = "revision"
 POLL_SECONDS = 5.0
 """Interval between checks of the mounted configuration. Kubernetes can take two minutes to update it."""
 CLIENT_TLS = "client-tls"
-"""The directory, beside that of the server certificate, in which the operator mounts a Shovel's client certificate."""
+"""Name of the directory in which the operator mounts a Shovel's client certificate.
+
+It is next to the directory of the server certificate.
+"""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class PodHost(Host):
-    """A host that persists the applied revision, so that a restart never reverts to an older one.
+    """Runs the service of a pod, and keeps it from returning to an older configuration after a restart.
 
-    A restarted container may find a mounted configuration that is older than the last Apply. If that lacked a new queue
-    or peer, the service would detach it and confirm messages without storing them for it.
+    It saves the last applied revision on disk, because the Secret that is mounted in a restarted container can be older
+    than the configuration that the operator last sent. If the service applied the older one, it would stop serving any
+    queue or peer added since. It would then confirm messages without storing them for that queue or peer.
     """
 
     def __init__(self, service: Service, settings: HostSettings, directory: Path, document: ConfigDocument) -> None:
-        """`directory` is the service's data directory. A document older than the last applied one is ignored."""
+        """Host a service whose data is in `directory`. A document older than the last applied one is ignored."""
         self._directory = directory
         self.min_revision = last_applied_revision(directory)
-        """Lowest revision that may be applied."""
+        """The lowest configuration revision that this pod may apply.
+
+        It is read from the data directory, which records the last applied revision.
+        """
         self.stale = document.revision < self.min_revision
         super().__init__(service, settings, None if self.stale else document)
 
@@ -83,7 +90,11 @@ def last_applied_revision(directory: Path) -> int:
 
 
 async def run(hosting: HostOptions, resource: ServiceResource, directory: Path, document: ConfigDocument) -> None:
-    """Host one service. If the document mounted at `directory` is stale, wait for a newer one."""
+    """Run one service in a Kubernetes pod.
+
+    `document` is the configuration that is mounted at `directory`. If it is older than the last applied one, the
+    service waits for a newer configuration.
+    """
     data, environment = hosting.directory(resource), OutfeedEnvironment(None, service_host, EVERYWHERE)
     await adopt_volume(data)
     warn_of_unused([data])
@@ -124,7 +135,10 @@ def make_pod(
 
 
 async def watch_mounted_config(host: Host, directory: Path, min_revision: int) -> None:
-    """Apply the mounted configuration once it reaches `min_revision`, unless an Apply call arrives first."""
+    """Poll the configuration that is mounted in the pod, and apply it once its revision reaches `min_revision`.
+
+    Polling stops as soon as any configuration is applied, such as by an Apply call.
+    """
     while not host.configuration.revisions.current:
         await asyncio.sleep(POLL_SECONDS)
         with suppress(ConfigurationError):

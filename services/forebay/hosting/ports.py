@@ -1,4 +1,7 @@
-"""Checks a Store's ports before `forebay up` prints them. Otherwise clients would reach another broker unnoticed."""
+"""Checks that a Store's ports are free before `forebay up` prints their addresses.
+
+If another broker were listening on one of them, clients would connect to that broker without noticing.
+"""
 
 import errno
 from collections.abc import Iterable
@@ -13,7 +16,7 @@ STOP_OTHER = "Stop the program that listens there, such as RabbitMQ, Mosquitto o
 
 
 def bind_error(address: Address) -> int:
-    """Return the number of the error that listening on an address would give; 0 for none."""
+    """Try to listen on an address, and return the errno of the failure, or 0 on success."""
     try:
         for listener in bind(address):
             listener.close()
@@ -27,7 +30,7 @@ def bind_error(address: Address) -> int:
 def check_store_ports(services: Iterable[Service]) -> None:
     """Raise `CliError` if the port of an AMQP, MQTT or management listener is in use."""
     problems = []
-    for store in (each for each in services if isinstance(each, Store)):
+    for store in (service for service in services if isinstance(service, Store)):
         for name, listener in store.spec.listeners.user_listeners.items():
             address = Address(listener.address or "127.0.0.1", listener.port)
             if bind_error(address) == errno.EADDRINUSE:

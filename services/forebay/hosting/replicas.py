@@ -23,7 +23,10 @@ if TYPE_CHECKING:  # The functions import their own service, since a pod runs on
 POD = "FOREBAY_POD"
 """Environment variable with the pod's name, which differs from the host name under `hostNetwork`."""
 LEASE_SECONDS = 5.0
-"""Kept short, because nothing is confirmed between a primary's failure and the expiry of its lease."""
+"""Duration in seconds of the Kubernetes lease that makes one pod the primary of a Store.
+
+If the primary fails, no published message is confirmed until its lease expires. The lease is therefore short.
+"""
 
 
 def store_cluster(store: Store, service: str, tls: Path | None) -> Cluster:
@@ -51,7 +54,10 @@ class PodChannelSettings(FastReconnectSettings):
     """Settings of a channel between the pods of a Store."""
 
     def options(self) -> list[tuple[str, int | str]]:
-        """Keep forwarded streams small: gRPC would buffer up to 4 MB of each one's responses, and keep its requests."""
+        """Return channel options that limit the memory of forwarded streams.
+
+        By default, gRPC buffers up to 4 MB of each stream's responses, and keeps its requests for retries.
+        """
         return [*super().options(), ("grpc.http2.bdp_probe", 0), ("grpc.enable_retries", 0)]
 
 
@@ -59,7 +65,10 @@ class StorePods:
     """Names, addresses and channels of a Store's pods."""
 
     def __init__(self, stateful_set: str, namespace: str, port: int, server_name: str, tls: Path | None) -> None:
-        """`server_name` is the name in the pods' certificates, or empty without TLS."""
+        """Describe the pods of a Store's StatefulSet.
+
+        `server_name` is the name in their TLS certificates, or empty without TLS.
+        """
         self.server_name = server_name
         self._stateful_set = stateful_set
         self._namespace = namespace
@@ -67,7 +76,7 @@ class StorePods:
         self._tls = tls
 
     def others(self, mirrors: int) -> list[str]:
-        """Return the names of all other pods."""
+        """Return the names of all of the Store's pods except the one that runs this code."""
         own_name = socket.gethostname()
         return [name for name in map(self.name, range(mirrors + 1)) if name != own_name]
 
@@ -91,7 +100,9 @@ class StorePods:
 def router_pod_environment(
     service: str, address: str, managed_url: ManagedUrl | None, tls: Path | None
 ) -> RouterEnvironment:
-    """Return the environment of this Router pod, whose name is the host name.
+    """Return the Router settings that come from this pod, rather than from the Router resource.
+
+    The pod's host name becomes the router's name.
 
     `service` is the DNS name of the Router's Service, which the pods' certificates contain. `address` is the default
     UDP listen address.
@@ -150,7 +161,7 @@ class ConduitPods:
     """Addresses of a ConduitNode's pods."""
 
     def __init__(self, stateful_set: str, namespace: str, ordinal: int) -> None:
-        """`ordinal` is that of this pod."""
+        """Describe the pods of a StatefulSet, in which this pod has the number `ordinal`."""
         self.ordinal = ordinal
         self._stateful_set = stateful_set
         self._namespace = namespace

@@ -24,11 +24,14 @@ class ServiceKind:
     """Resource kind, such as `Outfeed`."""
     model: type[ServiceResource]
     make: Callable[[tuple[str, str], Path, OutfeedEnvironment, Path | None], ResourceService]
-    """Creates the service from its namespace and name, data directory, environment and TLS directory."""
+    """The factory function for a service of this kind.
+
+    Its arguments are the service's namespace and name, its data directory, its environment, and its TLS directory.
+    """
     message_limit: int
     """Maximum size of a gRPC message, in bytes."""
     concurrent_calls: int = 1000
-    """Maximum number of concurrent streams, and separately of unary calls."""
+    """Maximum number of concurrent gRPC streams. The same limit applies separately to unary calls."""
 
     @property
     def lower_name(self) -> str:

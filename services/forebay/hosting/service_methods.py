@@ -27,27 +27,34 @@ FILES = {
 }
 """The proto files that define the methods of each service kind."""
 REPLICATION = tuple(f"forebay.store.v1.MirrorService/{name}" for name in ("Follow", "Replicate", "GetReplica"))
-"""A Store allows these only to its own pods, whatever its rules say."""
+"""Replication methods, which a Store allows only to its own pods, whatever its access rules say."""
 LINK = "forebay.router.v1.RouterService/Link"
-"""A Router's own pods need no rule for it."""
+"""The method that links two Routers. A Router's own pods may call it without an access rule."""
 
 
 @cache
 def service_methods(kind: str) -> tuple[str, ...]:
     """Return the full names of all methods of a service kind."""
     storage = (backup_pb2, lifecycle_pb2) if kind in BACKUP_KINDS else ()
-    files = (each.DESCRIPTOR for each in (*FILES[kind], config_pb2, *storage))
+    files = (module.DESCRIPTOR for module in (*FILES[kind], config_pb2, *storage))
     services = (service for file in files for service in file.services_by_name.values())
     return tuple(f"{service.full_name}/{method.name}" for service in services for method in service.methods)
 
 
 def client_methods(kind: str) -> list[str]:
-    """Return the methods that a rule can allow."""
+    """Return the gRPC methods of a kind of service that access rules can grant to clients.
+
+    Methods reserved for the operator or for replication are left out.
+    """
     return [method for method in service_methods(kind) if method not in (*OPERATOR_ONLY, *REPLICATION)]
 
 
 def allowed_methods(rules: Sequence[AccessRule], kind: str, principal: str) -> list[str]:
-    """Return the methods, and the parts of methods, that expanded rules allow a principal."""
+    """Return the gRPC methods of a kind of service that the access rules allow a principal to call.
+
+    Some methods can be allowed in part, e.g. only for sending. The result then has the name of that permission instead
+    of the method's name. Roles in the rules must already have been replaced by their methods.
+    """
     caller = Caller((principal,), secure=True, loopback=False)
     globs = [glob for rule in rules if applies_to(rule, caller) for glob in rule.methods] if rules else ["*"]
-    return [each for method in client_methods(kind) for each in granted(globs, method)]
+    return [name for method in client_methods(kind) for name in granted(globs, method)]

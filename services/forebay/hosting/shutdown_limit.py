@@ -1,4 +1,4 @@
-"""Ends a process whose shutdown hangs, and logs where it hangs."""
+"""Forces a process to exit if its shutdown hangs, and logs where it hangs."""
 
 import asyncio
 import faulthandler
@@ -14,9 +14,9 @@ import structlog
 from forebay.util.termination import exit_now
 
 CLOSE_SECONDS = 2.0
-"""Time beyond the drain timeout, in which a service that has exceeded it can still close in order."""
+"""Grace period after the drain timeout, in which a service can still close before the process is forced to exit."""
 REPORT_SECONDS = 2.0
-"""Time for logging what hangs."""
+"""Time allowed for logging the tasks and threads that block the shutdown."""
 MAX_REPORTED = 50
 STDERR = 2
 
@@ -32,7 +32,7 @@ def limit_shutdown(drain_seconds: float) -> None:
     timer = threading.Timer(seconds, _give_up, [asyncio.get_running_loop(), seconds])
     timer.daemon = True
     timer.start()
-    # This one needs neither the interpreter's lock nor that of the log.
+    # This second timer works without the GIL and without the logging lock.
     faulthandler.dump_traceback_later(seconds + REPORT_SECONDS, exit=True, file=STDERR)
 
 
@@ -60,8 +60,8 @@ def _describe_task(task: asyncio.Task[Any]) -> str:
 def _describe_threads() -> list[str]:
     """Return the name and the innermost call of each thread that can keep the process from exiting."""
     frames = sys._current_frames()
-    threads = (each for each in threading.enumerate() if not each.daemon)
-    return [f"{each.name}: {_place(frames[each.ident])}" for each in threads if each.ident in frames]
+    threads = (thread for thread in threading.enumerate() if not thread.daemon)
+    return [f"{thread.name}: {_place(frames[thread.ident])}" for thread in threads if thread.ident in frames]
 
 
 def _place(frame: FrameType) -> str:

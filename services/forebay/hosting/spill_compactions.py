@@ -1,8 +1,10 @@
-"""Runs the `compact-spill` Compactions of `forebay up` when their thresholds ask for it.
+"""Runs `compact-spill` Compactions under `forebay up` when their size thresholds are reached.
 
-- A run only packs. Earlier releases ignored a Compaction here, so applying its limits would begin to drop articles.
-- One job runs at a time, since each starts a JVM on the machine of the services.
-- A failed run is repeated after the gap. Only the first of a series of failures is logged.
+- A run only compresses backlogs, and does not enforce the age and size limits. Earlier releases of `forebay up` ignored
+  these Compactions, so enforcing the limits would suddenly drop articles after an upgrade.
+- Only one job runs at a time, because each starts a JVM on the same machine as the services.
+- A failed run is retried after `threshold.gap`, the minimum time between runs. Of several consecutive failures, only
+  the first is logged.
 """
 
 import asyncio
@@ -39,12 +41,15 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 def packs_by_threshold(spec: CompactionSpec) -> bool:
-    """Return whether a Compaction is of the kind that this module runs."""
+    """Return whether `forebay up` can start a Compaction automatically when a Spill grows.
+
+    That requires the job `compact-spill` and a `threshold` in the spec.
+    """
     return spec.job is Job.COMPACT_SPILL and spec.threshold is not None
 
 
 class LocalCompaction:
-    """The runs of one Compaction."""
+    """Decides when one `compact-spill` Compaction is due, runs its job, and keeps its status."""
 
     def __init__(self, resource: Compaction, now: Callable[[], float]) -> None:
         self.resource = resource
@@ -57,14 +62,17 @@ class LocalCompaction:
         self._log = log.bind(compaction=resource.metadata.name)
 
     def is_due(self, services: Sequence["ServiceState"]) -> bool:
-        """Look at the services of the Spill, and return whether a run should start."""
+        """Return whether the compaction job should start now.
+
+        This compares the Compaction's threshold with the amount of data that the services have spilled to Redis.
+        """
         threshold = self.resource.spec.threshold
         assert threshold is not None  # noqa: S101 others are not run
-        self._watch.observe(combined_usage(each.spill_usage() for each in services))
+        self._watch.observe(combined_usage(service.spill_usage() for service in services))
         if self._now() < self._started + threshold.gap.total_seconds():
             return False
         size = threshold.size or 0
-        is_reached = any(each.packable_bytes() >= size for each in services)
+        is_reached = any(service.packable_bytes() >= size for service in services)
         return self._watch.needs_packing(threshold.size) or (is_reached and self._watch.has_new_entries(size))
 
     async def run(self, url: Callable[[], str], services: Mapping[str, str]) -> None:
@@ -96,7 +104,10 @@ class LocalCompaction:
         self._warning = warning
 
     async def _attempt(self, url: Callable[[], str], services: Mapping[str, str]) -> tuple[str, dict[str, Any]]:
-        """Return the job's error or "", and its statistics."""
+        """Run the compaction job once, within its deadline.
+
+        Returns its error message (empty on success) and statistics.
+        """
         deadline = self.resource.spec.deadline
         try:
             check_installed()
@@ -131,12 +142,15 @@ def _timestamp() -> str:
 
 
 class LocalCompactions:
-    """The Compactions in the manifests that pack a Spill by a threshold."""
+    """Runs the `compact-spill` Compactions in the manifests that are triggered by a size threshold."""
 
     def __init__(self, group: "ServiceGroup", now: Callable[[], float] = time.monotonic) -> None:
         self.jobs: dict[Identity, LocalCompaction] = {}
         self.is_held = False
-        """Set to start no run, because another compaction is pending."""
+        """Whether the automatic compactions are suspended.
+
+        They wait until the compaction requested with the `--compact` option has finished.
+        """
         self._group = group
         self._now = now
         self.apply(group.manifests)
@@ -144,14 +158,14 @@ class LocalCompactions:
     def apply(self, manifests: Manifests) -> None:
         """Use these manifests from the next run on."""
         self._manifests = manifests
-        self._resources = {each.identity: each for each in manifests.resources}
+        self._resources = {resource.identity: resource for resource in manifests.resources}
         known = dict(self.jobs)
         self.jobs.clear()
-        for each in manifests.of(Compaction):
-            if packs_by_threshold(each.spec) and not each.spec.suspend:
-                job = known.get(each.identity)
-                self.jobs[each.identity] = (
-                    job if job and job.resource.spec == each.spec else LocalCompaction(each, self._now)
+        for item in manifests.of(Compaction):
+            if packs_by_threshold(item.spec) and not item.spec.suspend:
+                job = known.get(item.identity)
+                self.jobs[item.identity] = (
+                    job if job and job.resource.spec == item.spec else LocalCompaction(item, self._now)
                 )
 
     async def follow(self) -> NoReturn:
@@ -171,12 +185,12 @@ class LocalCompactions:
         spill = self._resources.get(("Spill", job.resource.metadata.namespace, job.resource.spec.target_ref.name))
         if not isinstance(spill, Spill):
             return
-        users = [each for each in self._group.resources.values() if self._uses(each, spill)]
-        if job.is_due([self._group.hosts[each.identity].state for each in users]):
-            await job.run(lambda: self._url(spill), {each.metadata.uid: each.kind for each in users})
+        users = [service for service in self._group.resources.values() if self._uses(service, spill)]
+        if job.is_due([self._group.hosts[user.identity].state for user in users]):
+            await job.run(lambda: self._url(spill), {user.metadata.uid: user.kind for user in users})
 
     def _uses(self, running: ServiceResource, spill: Spill) -> bool:
-        """Return whether a service uses a Spill. A reload may have given it one."""
+        """Return whether a service uses a Spill, according to its most recently reloaded manifest."""
         reloaded = self._resources.get(running.identity)
         return spill.identity == spill_of(reloaded if isinstance(reloaded, type(running)) else running)
 
@@ -189,7 +203,7 @@ class LocalCompactions:
 
 @asynccontextmanager
 async def run_compactions(group: "ServiceGroup") -> AsyncIterator[LocalCompactions]:
-    """Watch the thresholds in a group's manifests for the block."""
+    """For the duration of the block, run a service group's Compactions whenever they reach their thresholds."""
     compactions = LocalCompactions(group)
     task = asyncio.ensure_future(compactions.follow())
     try:
