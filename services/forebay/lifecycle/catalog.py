@@ -12,21 +12,31 @@ from forebay.lifecycle.set_aside import SetAside
 from forebay.runtime.errors import FieldViolation
 
 Settings = dict[str, Any]
-"""JSON values by the name of a spec field."""
+"""Fields of a queue's or peer's spec, as a map from field name to JSON value."""
 UNDO_COPY = "deletedByClient"
-"""A key in the spec of an entry."""
+"""Key in a catalog entry's spec that marks a client-deleted queue whose data is kept in case of a mistake."""
 
 
 class DataState(StrEnum):
-    """Ownership state of stored data."""
+    """Whether stored data still belongs to a configured queue or peer and, if it does not, why."""
 
     ATTACHED = "attached"
     MISSING = "missing"
-    """Its resource left the configuration. A resource with its name adopts it."""
+    """The queue or peer that owned this data was removed from the configuration.
+
+    A new resource with the same name takes the data over.
+    """
     DELETED = "deleted"
-    """It was deleted by a client, or through Kubernetes while the service ran. The name starts empty."""
+    """The queue or peer that owned this data was deleted deliberately.
+
+    Either a client deleted it, or its Kubernetes resource was deleted while the service was running. A new queue or
+    peer with the same name starts empty, and does not get this data.
+    """
     REPLACED = "replaced"
-    """Other data has taken its name."""
+    """The queue or peer name that this data once had is now used by other data.
+
+    A resource with that name therefore does not get this data back automatically.
+    """
 
 
 @dataclass(frozen=True)
@@ -36,7 +46,7 @@ class ChildResource:
     name: str
     uid: str
     spec: Settings | None
-    """None if the resource is invalid."""
+    """The resource's spec, or None if the resource is invalid."""
     immutable: Settings = field(default_factory=dict)
 
 
@@ -45,22 +55,28 @@ class CatalogEntry:
     """The stored data of one queue or peer."""
 
     id: str
-    """Names the data on disk and in Redis. It never changes."""
+    """Permanent ID of a queue's or peer's stored data, used in its directory name and Redis keys."""
     name: str = ""
-    """Empty if the data was found without an entry."""
+    """Name of the queue or peer. Empty if the data was found on disk without a catalog entry."""
     uid: str = ""
     state: DataState = DataState.MISSING
     immutable: Settings = field(default_factory=dict)
     spec: Settings | None = None
-    """The last valid spec, which stays in effect while the resource is invalid."""
+    """The last valid spec of the queue or peer that owns the data.
+
+    It stays in effect while the resource has an invalid spec.
+    """
     detached_seconds: float = 0.0
-    """Service uptime since it was detached."""
+    """Seconds of service uptime since the data was detached, that is, since it lost its queue or peer resource."""
     expected: bool = False
-    """Whether its data must be on disk: not before it is created, nor once it is being erased."""
+    """Whether this queue's or peer's data should exist on disk. If so, missing data counts as a loss.
+
+    It is False until the data has been created, and while the data is being deleted.
+    """
 
     @property
     def durable(self) -> bool:
-        """Whether its messages survive being closed."""
+        """Whether the messages survive when their queue or peer is closed, as by a restart or its removal."""
         return bool(self.immutable.get("durable", True))
 
     @property
@@ -70,16 +86,22 @@ class CatalogEntry:
 
     @property
     def is_undo_copy(self) -> bool:
-        """Whether the data is only kept in case a client has deleted its queue by mistake."""
+        """Whether this is the data of a queue that a client deleted, kept so that the deletion can be undone."""
         return self.state in (DataState.DELETED, DataState.REPLACED) and UNDO_COPY in (self.spec or ())
 
     def serves(self, child: ChildResource) -> bool:
-        """Return whether this is attached to a resource, with its current settings."""
+        """Return whether this catalog entry is up to date for the queue or peer resource `child`.
+
+        That is so if the resource owns the data, and the entry has the resource's current name, UID and settings.
+        """
         same = (self.name, self.uid, self.spec, self.immutable) == (child.name, child.uid, child.spec, child.immutable)
         return same and self.attached
 
     def conflict(self, immutable: Settings) -> FieldViolation | None:
-        """Return the first of these settings that the stored data cannot be opened with."""
+        """Return a violation if a resource tries to change a setting that is fixed for its stored data.
+
+        Returns None if all settings in `immutable` match.
+        """
         for name, value in immutable.items():
             if (stored := self.immutable.get(name, value)) != value:
                 return FieldViolation(
@@ -92,7 +114,11 @@ class CatalogEntry:
 
 @dataclass
 class Catalog:
-    """The entries of one service. A name has at most one entry that is not `REPLACED`."""
+    """The list of all data that a service stores, with the queue or peer that owns each item.
+
+    Several entries can have the same queue or peer name, but at most one of them is current. The others are in the
+    state `REPLACED`.
+    """
 
     kind: str
     namespace: str
@@ -101,11 +127,18 @@ class Catalog:
     """UID of the service's resource in the last configuration."""
     entries: dict[str, CatalogEntry] = field(default_factory=dict)
     version: int = 1
-    """Format version. With 2, the service has data without entries, which older releases would purge as detached."""
+    """Format version of the catalog.
+
+    Version 2 means that the service may have data without a catalog entry, such as queues that clients declared. Older
+    releases would take such data for abandoned and delete it.
+    """
     origin: str = ""
-    """Chosen when the service starts without data. Mirrors and restores keep it, so it identifies its backups."""
+    """Random ID chosen when the service starts without data.
+
+    Mirrors and restores keep it, so it identifies the backups of this data.
+    """
     losses: tuple[Loss, ...] = ()
-    """What the service has lost on its disk since an administrator last cleared this."""
+    """The data that the service has lost on its disk since an administrator last cleared this record."""
     set_aside: tuple[SetAside, ...] = ()
     """The unreadable messages of a Store that wait for a copy from another replica."""
 
@@ -114,39 +147,48 @@ class Catalog:
         return replace(self, entries=dict(self.entries))
 
     def discover(self, stored: Mapping[str, Settings]) -> None:
-        """Add the data that has no entry. Before catalogs existed, data was stored under the UID of its resource."""
+        """Add a catalog entry for all data that is on disk but not in the catalog yet.
+
+        The data's ID is also recorded as the UID of its resource, because releases without a catalog stored data under
+        that UID.
+        """
         for data_id, immutable in stored.items():
             self.entries.setdefault(data_id, CatalogEntry(data_id, uid=data_id, immutable=immutable))
 
     def assign(
         self, uid: str, children: Sequence[ChildResource], *, deleting: bool = False
     ) -> dict[str, FieldViolation]:
-        """Attach data to each child and detach the rest. Returns the conflicts by name.
+        """Give each configured queue or peer its stored data, and mark all other data as having no owner.
 
-        `uid` is that of the service. `deleting` means that resources that are gone were deleted through Kubernetes.
+        `uid` is the UID of the service's resource. `deleting` is True if the resources that are no longer configured
+        were deleted through Kubernetes. Returns an error, by name, for each resource whose settings conflict with its
+        stored data.
         """
         if uid != self.uid:
             # The service itself was restored or created again, so every name gets its data back.
             self.uid = uid
-            deleted = (each for each in self.entries.values() if each.state is DataState.DELETED and each.uid)
+            deleted = (entry for entry in self.entries.values() if entry.state is DataState.DELETED and entry.uid)
             self._mark(deleted, DataState.MISSING)
         elif deleting:
             present = {child.uid for child in children}
-            self._mark((each for each in self.attached() if each.uid not in present), DataState.DELETED)
+            self._mark((entry for entry in self.attached() if entry.uid not in present), DataState.DELETED)
         matches = self._match(children)
         matched = {entry.id for entry in matches.values()}
-        self._mark((each for each in self.attached() if each.id not in matched), DataState.MISSING)
+        self._mark((entry for entry in self.attached() if entry.id not in matched), DataState.MISSING)
         conflicts = {
             child.name: conflict
             for child in children
             if (conflict := self._attach(child, matches.get(child.name) or self._create(child)))
         }
         names = {entry.name for entry in self.attached()}
-        self._mark((each for each in self.detached() if each.name in names), DataState.REPLACED)
+        self._mark((entry for entry in self.detached() if entry.name in names), DataState.REPLACED)
         return conflicts
 
     def rename(self, data_id: str, name: str) -> None:
-        """Make detached data the one that a name adopts. The data that had the name is detached."""
+        """Rename data that has no owner, so that the queue or peer called `name` will take it over.
+
+        If other data currently has that name, it is marked as replaced.
+        """
         former = self.named(name)
         self._mark([former] if former else [], DataState.REPLACED)
         # Its old spec must not take effect under the new name.
@@ -154,26 +196,29 @@ class Catalog:
         self.entries[data_id] = replace(self.entries[data_id], name=name, uid="", spec=spec, state=DataState.MISSING)
 
     def expect(self, data_ids: Iterable[str], expected: bool) -> None:
-        """Record whether the absence of this data would be a loss."""
+        """Record whether the queue or peer data with these IDs should exist on disk.
+
+        Expected data that turns out to be missing counts as a loss.
+        """
         for entry in map(self.entries.get, data_ids):
             if entry and entry.durable and entry.expected != expected:
                 self.entries[entry.id] = replace(entry, expected=expected)
 
     def age(self, seconds: float) -> None:
-        """Add uptime to all detached entries."""
+        """Add `seconds` of service uptime to the age of all data whose queue or peer resource is gone."""
         for entry in self.detached():
             self.entries[entry.id] = replace(entry, detached_seconds=entry.detached_seconds + seconds)
 
     def named(self, name: str) -> CatalogEntry | None:
-        """Return the entry that currently has a name."""
-        return next((each for each in self._current() if each.name == name), None)
+        """Return the catalog entry of the data that currently belongs to the queue or peer `name`, or None."""
+        return next((entry for entry in self._current() if entry.name == name), None)
 
     def attached(self) -> list[CatalogEntry]:
-        """Return the entries of configured resources."""
+        """Return the catalog entries of the data that a configured queue or peer owns."""
         return [entry for entry in self.entries.values() if entry.attached]
 
     def detached(self) -> list[CatalogEntry]:
-        """Return the other entries, oldest first."""
+        """Return the entries of the data whose queue or peer resource is gone, oldest first."""
         detached = (entry for entry in self.entries.values() if not entry.attached)
         return sorted(detached, key=lambda entry: -entry.detached_seconds)
 
@@ -181,7 +226,11 @@ class Catalog:
         return [entry for entry in self.entries.values() if entry.state is not DataState.REPLACED]
 
     def _match(self, children: Sequence[ChildResource]) -> dict[str, CatalogEntry]:
-        """Find the data of each child: by name, or else by UID, which covers renames and data without a name."""
+        """Return the catalog entry of the stored data for each queue or peer resource, by the resource's name.
+
+        Data is matched by name first, and then by the resource's UID. Matching by UID finds the data of a renamed
+        resource, and data whose entry has no name.
+        """
         by_name = {entry.name: entry for entry in self._current()}
         matches = {
             child.name: entry

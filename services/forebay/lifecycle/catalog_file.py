@@ -21,7 +21,7 @@ NAME = "catalog.json"
 VERSION = 2
 """The newest format version; see `Catalog.version`."""
 DATA_ID = re.compile(r"[0-9A-Za-z-]{0,64}")
-"""IDs become directory names and parts of Redis keys."""
+"""Pattern of a valid data ID. It is strict because IDs become directory names and parts of Redis keys."""
 
 _ENTRIES = TypeAdapter(list[CatalogEntry])
 _LOSSES = TypeAdapter(tuple[Loss, ...])
@@ -35,13 +35,13 @@ class CatalogError(SettingsError):
 
 
 class CatalogEncoder:
-    """Encodes successive versions of a catalog, in which few entries change."""
+    """Encodes the catalog of a service's stored data as JSON, reusing the encoding of unchanged entries."""
 
     def __init__(self) -> None:
         self._entries: BatchCache[CatalogEntry, bytes] = BatchCache(lambda entry: json.dumps(vars(entry)).encode())
 
     def encode(self, catalog: Catalog) -> bytes:
-        """Return the content of the file."""
+        """Encode a catalog as the JSON content of `catalog.json`."""
         header = {"version": catalog.version, **vars(catalog)}
         del header["entries"]  # they must come last
         if not catalog.origin:
@@ -54,12 +54,19 @@ class CatalogEncoder:
 
 
 def with_losses(content: bytes, losses: Sequence[Loss]) -> bytes:
-    """Add the record of losses to the catalog of a release that does not know it."""
+    """Add the recorded data losses to the content of a catalog file, unless it already has a `losses` key.
+
+    Older releases write catalog files without that key.
+    """
     return json.dumps({"losses": list(map(vars, losses)), **json.loads(content)}).encode()
 
 
 def write(directory: Path, content: bytes) -> None:
-    """Replace the file atomically and durably. On a full disk, purging data and following a primary depend on it."""
+    """Replace the catalog file atomically and durably.
+
+    If the disk is full, the space that was reserved for emergencies is used. Deleting data, and replicating from the
+    primary, both update the catalog and must work on a full disk.
+    """
     Reserve.in_directory(directory).retry(lambda: replace(RealDisk(directory), NAME, content), len(content))
 
 

@@ -1,4 +1,4 @@
-"""Finds the children of a service in a configuration document, including the invalid ones."""
+"""Finds a service's StoreQueue or Peerfeed resources in a configuration document, including invalid ones."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -14,12 +14,15 @@ from forebay.runtime.config.document import ConfigDocument
 def child_specs(
     document: ConfigDocument, service: Identity, kind: str
 ) -> Iterator[tuple[ParsedManifest, dict[str, Any]]]:
-    """Yield the metadata and the spec, as written, of each resource of a kind that no other service owns.
+    """Yield the metadata and unvalidated spec of each StoreQueue or Peerfeed that may belong to a service.
 
-    A resource with a mistyped parent is included, so that the typo does not detach it.
+    A resource is left out only if it refers to another service that is in the document. A resource that refers to an
+    unknown service is included, so that a typo in the reference does not take its data out of service.
     """
     readings = [identify(manifest) for manifest in document.manifests]
-    others = [each.name for each in readings if (each.kind, each.namespace) == service[:2] and each.identity != service]
+    others = [
+        other.name for other in readings if (other.kind, other.namespace) == service[:2] and other.identity != service
+    ]
     seen = {""}
     for reading, manifest in zip(readings, document.manifests, strict=True):
         spec = _mapping(manifest.get("spec"))
@@ -30,12 +33,15 @@ def child_specs(
 
 
 def parent_name(spec: Mapping[str, Any], service: Identity) -> object:
-    """Return the name that a spec gives for its parent."""
+    """Return the name of the Store or Outfeed that a queue's or peer's spec refers to."""
     return _mapping(spec.get(parent_field(service[0]))).get("name")
 
 
 def read_child(service: Identity, kind: str, name: str, spec: Mapping[str, Any]) -> Resource | None:
-    """Return a child of the service with this spec, or None if the spec is invalid."""
+    """Build and validate a StoreQueue or Peerfeed of the service from a name and spec.
+
+    Returns None if it is invalid.
+    """
     manifest = {
         "apiVersion": API_VERSION,
         "kind": kind,

@@ -10,11 +10,11 @@ from forebay.msgstore.damage_log import DamageLog, Findings
 from forebay.runtime.tasks import finished
 
 Subject = Callable[[str], tuple[str, str]]
-"""Returns the name and the kind of a loss, given the owner of the damage."""
+"""A function that maps the ID of damaged data to the name and resource kind under which its loss is recorded."""
 
 
 class LossRecorder:
-    """Records damage that no other replica can repair."""
+    """Records on-disk damage that no other replica can repair as data loss in the service's catalog."""
 
     def __init__(self, damage: DamageLog, lifecycle: LifecycleManager, subject: Subject) -> None:
         self._damage = damage
@@ -22,7 +22,10 @@ class LossRecorder:
         self.subject = subject
 
     async def run(self) -> None:
-        """Record all damage as it is found, until cancelled. For a service without other replicas."""
+        """Record each finding of disk damage as a data loss, until cancelled.
+
+        This is for a service that has no other replica from which to repair the data.
+        """
         if lost := self._lifecycle.set_aside:
             await finished(self.give_up(lost))
         while True:
@@ -30,23 +33,29 @@ class LossRecorder:
             await finished(self.record())
 
     async def record(self) -> None:
-        """Record the damage that is pending."""
+        """Record the disk damage found since the last call as data losses in the service's catalog file."""
         findings = self._damage.take()
         await self.save(findings, to_losses(findings, self.subject), ())
 
     async def give_up(self, lost: Sequence[SetAside]) -> None:
-        """Record the loss of all messages that were set aside."""
-        await self._lifecycle.record_losses([each.loss() for each in lost])
+        """Record unreadable messages as lost for good, because no other replica has supplied a copy of them."""
+        await self._lifecycle.record_losses([entry.loss() for entry in lost])
 
     async def save(self, findings: Findings, losses: Sequence[Loss], set_aside: Sequence[SetAside]) -> None:
-        """Settle findings, given the losses among them and all messages that are set aside now."""
+        """Save data losses in the service's catalog file. The disk damage in `findings` is then marked as handled.
+
+        `set_aside` lists the unreadable messages that still wait for a copy from another replica.
+        """
         settle_later = partial(self._damage.settle, findings, durable=True)
         durable = await self._lifecycle.record_losses(losses, settle_later, set_aside)
         self._damage.settle(findings, durable=durable)
 
 
 def to_losses(findings: Findings, subject: Subject) -> list[Loss]:
-    """Return the losses that findings amount to. Those that only met a known loss again have no counts."""
+    """Convert the disk damage that a service has found into `Loss` records, one for each affected queue or peer.
+
+    Damage that belongs to no queue or peer gets a record without a name. Damage that was already counted is left out.
+    """
     return [
         Loss(MESSAGES_LOST, *subject(owner), *found) if owner else Loss(DAMAGE, "", "", *found)
         for owner, found in findings.by_owner.items()

@@ -1,4 +1,7 @@
-"""The record of what a service has lost on its disk. It is in the catalog, so mirrors and backups have it. No I/O."""
+"""Records of the data that a service has lost through disk damage. No I/O.
+
+They are saved in the service's catalog file, so replicas and backups contain them too.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -15,29 +18,32 @@ MESSAGES_LOST = "MessagesLost"
 DATA_MISSING = "DataMissing"
 DAMAGE = "Damage"
 MAX_NAMED = 100
-"""Further queues or peers share an entry without a name."""
+"""Maximum number of queues or peers that have their own entry in the list of data losses.
+
+Further ones share an entry without a name.
+"""
 REMEDY = "check the disk, restore a backup or publish again if necessary, then run `forebay losses clear`"
 
 
 @dataclass(frozen=True)
 class Loss:
-    """What one queue or peer, or the service as a whole, has lost for one reason."""
+    """A record of the data that one queue or peer, or the service as a whole, has lost on disk for one reason."""
 
     reason: str
-    """The reason in the Degraded condition."""
+    """The machine-readable cause of the data loss, which is used as the reason of the Degraded condition."""
     name: str = ""
     """Name of the queue or peer; empty if it is unknown."""
     kind: str = ""
     """Kind of the resource with that name; empty for a queue that is not a resource."""
     messages: int = 0
-    """Messages that could not be read."""
+    """Number of messages that could not be read."""
     records: int = 0
-    """Damaged or missing records and files, which may have held any number of messages."""
+    """Number of damaged or missing records and files, each of which may have held any number of messages."""
     time: Annotated[int, Field(ge=0, lt=1 << 37)] = 0
-    """Unix time at which the latest of them was found."""
+    """Unix time at which the most recent of these losses was found."""
 
     def describe(self) -> str:
-        """Return what was lost and when, without the name."""
+        """Describe what data was lost and when that was found, without naming the queue or peer."""
         problems = []
         if self.reason == DATA_MISSING:
             problems.append("its data was not on disk at a start, so any messages in it are lost")
@@ -53,7 +59,10 @@ class Loss:
 
 
 def merged(known: Sequence[Loss], new: Iterable[Loss], now: float) -> tuple[Loss, ...]:
-    """Add losses to a record, which has one entry for each reason and name."""
+    """Return the list of data losses with the `new` ones added.
+
+    Losses with the same reason and the same queue or peer are summed into one entry.
+    """
     entries = {(loss.reason, loss.name, loss.kind): loss for loss in known}
     for loss in new:
         key = (loss.reason, loss.name, loss.kind)
@@ -66,7 +75,10 @@ def merged(known: Sequence[Loss], new: Iterable[Loss], now: float) -> tuple[Loss
 
 
 def degradations(losses: Iterable[Loss]) -> Iterator[Degradation]:
-    """Yield a degradation for each loss. That of a queue without a resource belongs to the service."""
+    """Yield a degraded condition for each recorded data loss.
+
+    A loss in a queue that has no resource is reported on the service itself.
+    """
     for loss in losses:
         if loss.kind:
             yield Degradation(loss.reason, f"{loss.describe()}: {REMEDY}", loss.kind, loss.name)
@@ -75,7 +87,7 @@ def degradations(losses: Iterable[Loss]) -> Iterator[Degradation]:
 
 
 def collect(losses: Iterable[Loss]) -> Iterator[Metric]:
-    """Yield the metrics."""
+    """Yield the Prometheus metrics for the recorded data losses."""
     labels = ["reason", "kind", "name"]
     messages = GaugeMetricFamily("forebay_lost_messages", "Unreadable messages, until cleared.", labels=labels)
     records = GaugeMetricFamily("forebay_lost_records", "Damaged or missing records, until cleared.", labels=labels)

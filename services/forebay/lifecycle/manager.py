@@ -1,4 +1,8 @@
-"""Applies the catalog's decisions to a service's data. Nothing else deletes a queue or a peer's backlog."""
+"""Opens, retains and deletes the stored data of a service's queues or peers.
+
+The service's catalog records which queue or peer owns which data, and this module acts on it. No other code deletes a
+queue or a peer's backlog.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping, Sequence
@@ -32,68 +36,103 @@ from forebay.util.plurals import Count
 
 TICK_SECONDS = 1.0
 SAVE_SECONDS = 60.0
-"""Interval for saving the age of detached data. A crash extends the retention by up to this much."""
+"""Seconds between saves of how long the data of removed queues or peers has been kept.
+
+A crash extends its retention by up to this much.
+"""
 STORAGE_ERRORS = (MessageStoreError, OSError, ServiceError)
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class LifecycleBackend(Protocol):
-    """The stored data of one service."""
+    """The interface through which the lifecycle manager opens, counts and deletes a service's queue or peer data."""
 
     kind: str
-    """Kind of the resources that own data."""
+    """Kind of the resources that own stored data: `StoreQueue` or `Peerfeed`."""
 
     async def stored(self) -> Mapping[str, Settings]:
-        """Return the IDs of the data on disk, each with the immutable settings that the data itself reveals."""
+        """Return the IDs of the queue or peer data on disk.
+
+        Each maps to the settings that cannot be changed for that data, as far as its files show them.
+        """
         ...
 
     async def existing(self, data_ids: Collection[str]) -> set[str]:
-        """Return those of the IDs that `stored` would return."""
+        """Return the subset of `data_ids` whose data is on disk."""
         return set(data_ids).intersection(await self.stored())
 
     async def serve(self, entries: Sequence[CatalogEntry]) -> Mapping[str, FieldViolation]:
-        """Serve exactly these entries, and delete nothing. Returns the violations by name."""
+        """Open the stored data of exactly these queues or peers for clients, and delete nothing.
+
+        Returns any configuration errors by queue or peer name.
+        """
         ...
 
     def held_up(self) -> Collection[str]:
-        """Return the IDs of served data that cannot be detached, because its changes wait for disk space."""
+        """Return the IDs of the queues' or peers' data whose writes are blocked by a full disk.
+
+        Such data cannot be closed until there is space again.
+        """
         return ()
 
     async def count(self, data_id: str) -> int:
-        """Return the number of messages, which is 0 for an unknown ID."""
+        """Return the number of messages in the stored data of one queue or peer, or 0 for an unknown ID."""
         ...
 
     async def claimed(self, data_id: str) -> bool:
-        """Return whether a reader has claimed the data, which is then retained even without messages."""
+        """Return whether a reader, such as a Spark job, has an exclusive claim on a queue's data.
+
+        Claimed data is kept after its resource is removed, even if it has no messages.
+        """
         return False
 
     def unmanaged(self) -> Collection[str]:
-        """Return the IDs of the data that is kept without an entry, because no resource owns it."""
+        """Return the IDs of the stored data that is deliberately not in the catalog, because no resource owns it.
+
+        An example is a queue that a client has declared.
+        """
         return ()
 
     def undo_copies(self) -> Sequence[DetachedData]:
-        """Return the unmanaged data that is not served any more, with its age as of `DetachedDataReport.aged_at`."""
+        """Return the data of client-deleted queues that is kept in case of a mistake and has no catalog entry.
+
+        Ages are as of `DetachedDataReport.aged_at`.
+        """
         return ()
 
     def releasing_undo_copy(self, data_id: str) -> AbstractContextManager[None]:
-        """Stop keeping one of `undo_copies` at once, and delete its record after a block that gives it an entry."""
+        """Return a context manager for handing the data of a deleted queue over to the lifecycle manager.
+
+        The service has kept this data in case the client deleted the queue by mistake. It now stops tracking the data,
+        so that the `with` block can add it to the catalog. The service's own record of it is deleted after the block.
+        """
         return nullcontext()
 
     def handovers(self) -> Sequence[CatalogEntry]:
-        """Return entries for the unmanaged data that resources take over, as the last `serve` has found."""
+        """Return catalog entries for the queues that clients declared and that a resource is now taking over.
+
+        These are the queues for which the last call of `serve` found a resource with the same queue name.
+        """
         return ()
 
     async def restore(self, entry: CatalogEntry, name: str, *, swap: bool) -> bool:
-        """Serve detached data as unmanaged data, if it was that or the name is. Returns whether it did."""
+        """Make the data of a removed queue available again as a queue named `name` that has no resource.
+
+        This is possible if the data came from a queue that a client declared, or if `name` is such a queue. Return
+        False in all other cases.
+        """
         return False
 
     async def erase(self, data_id: str) -> None:
-        """Delete data that is not served. An unknown ID is ignored."""
+        """Delete the data of a queue or peer that is not open for clients. An unknown ID is ignored."""
         ...
 
     async def replicate(self, catalog: bytes) -> None:
-        """Store the catalog file on the replicas, if there are any."""
+        """Send the content of the catalog file to the service's other replicas, if it has any.
+
+        The catalog records which queue or peer owns which stored data.
+        """
         ...
 
 
@@ -105,21 +144,27 @@ class DesiredState:
     """UID of the service's resource."""
     children: Sequence[ChildResource]
     retention: float
-    """Seconds."""
+    """Seconds for which the data of a queue or peer is kept after its resource leaves the configuration."""
     from_kubernetes: bool = False
     client_key: ClientKey | None = None
-    """Recognizes the successor of a resource. Without it, data follows only the names of resources."""
+    """Function that returns how clients identify a queue or peer, so that a renamed resource finds its data.
+
+    Without it, data is matched only by the resource's name or UID.
+    """
 
 
 class Preview(NamedTuple):
-    """The effects that a configuration would have on stored data."""
+    """The predicted effects of a configuration on the stored data of queues or peers: conflicts and changes."""
 
     conflicts: Mapping[str, FieldViolation]
     changes: Mapping[Identity, Change]
 
 
 class LifecycleManager:
-    """Detaches, adopts, reattaches and purges the data of one service, one operation at a time."""
+    """Manages the stored data of a service's queues or peers as their resources come and go.
+
+    It keeps the data of removed resources, gives it to new ones, and deletes it, one operation at a time.
+    """
 
     def __init__(
         self,
@@ -129,7 +174,11 @@ class LifecycleManager:
         clock: Clock,
         changed: Callable[[], Awaitable[None]],
     ) -> None:
-        """`changed` is called when an operation may have resolved a conflict with the configuration."""
+        """Create the manager for the queue or peer data in `directory`.
+
+        `changed` is called after data was reassigned or deleted, if that may allow a rejected queue or peer to be
+        applied now.
+        """
         self.report = DetachedDataReport(backend.kind, clock)
         self._directory = directory
         self._service = service
@@ -148,16 +197,22 @@ class LifecycleManager:
 
     @property
     def active(self) -> bool:
-        """Whether a configuration has been applied to the data."""
+        """Whether the manager has been given a configuration, and has not been closed since."""
         return self._desired is not None
 
     async def start(self, tasks: Supervisor) -> None:
-        """Start the retention timer. Raises `CatalogError`, so call it before any data is opened."""
+        """Start the task that deletes the data of removed queues or peers when its retention ends.
+
+        Raises `CatalogError` for an unusable catalog file, so call it before any data is opened.
+        """
         await asyncio.to_thread(catalog_file.read, self._directory, self._service)
         tasks.spawn("retention of detached data", self._enforce_retention)
 
     async def apply(self, desired: DesiredState) -> dict[str, FieldViolation]:
-        """Serve the configured children and detach all other data. Returns the violations by name."""
+        """Open the stored data of the configured queues or peers, and take all other data out of service.
+
+        Returns the configuration errors by queue or peer name.
+        """
         async with self._lock:
             if not self.active:
                 await self._load()
@@ -167,7 +222,7 @@ class LifecycleManager:
             return violations
 
     async def preview(self, desired: DesiredState) -> Preview:
-        """Return what `apply` would do."""
+        """Predict how a configuration would affect the stored data of queues or peers, without changing anything."""
         async with self._lock:
             before, after = self._catalog.entries, self._catalog.copy()
             conflicts = await self._assign(after, desired, deleting=False)
@@ -178,7 +233,10 @@ class LifecycleManager:
             return Preview(conflicts, changes)
 
     async def reattach(self, source: str, target: str, *, swap: bool) -> tuple[DetachedData, bool]:
-        """Assign detached data to a name. Returns the data before the change, and whether it is now served."""
+        """Give the retained data of a removed queue or peer to the queue or peer `target`.
+
+        Returns the data as it was before, and whether clients can now use it.
+        """
         async with self._lock:
             data, children = await self._with_entry(source), self._require_active().children
         name = target or data.entry.name
@@ -199,7 +257,10 @@ class LifecycleManager:
         return data, attached
 
     async def purge(self, source: str) -> DetachedData:
-        """Delete detached data, and return what it was. Raises `ServiceError`."""
+        """Delete the retained data of a removed queue or peer, given by name or ID, and return its description.
+
+        Raises `ServiceError`.
+        """
         async with self._lock:
             data = await self._with_entry(source)
             if problem := await self._erase([data], "command"):
@@ -209,7 +270,11 @@ class LifecycleManager:
         return data
 
     async def _with_entry(self, source: str) -> DetachedData:
-        """Like `find`, but first move an undo copy into the catalog, where it can be handled like any other data."""
+        """Find the retained data of a removed queue or peer by name or ID, and make sure that it is in the catalog.
+
+        The data of a queue that a client has deleted may not have a catalog entry yet. It then gets one, so that it can
+        be handled like any other data.
+        """
         self._age()
         data = self.find(source)
         if data.entry.id not in self.report.detached:
@@ -221,22 +286,27 @@ class LifecycleManager:
         return self.find(data.entry.id)
 
     async def purge_for_space(self, data_ids: Sequence[str]) -> None:
-        """Delete undo copies that have an entry, unless they have been reattached or renamed meanwhile."""
+        """Free disk space by deleting data that was kept only in case a client deleted a queue by mistake.
+
+        Only those of `data_ids` that are in the catalog are deleted. Data that has since been given to another queue,
+        or renamed, is kept.
+        """
         async with self._lock:
             found = filter(None, map(self.report.detached.get, data_ids))
             await self._erase([data for data in found if data.entry.is_undo_copy], "disk-pressure")
 
     @property
     def set_aside(self) -> Sequence[SetAside]:
-        """The messages that wait for a copy from another replica."""
+        """The unreadable messages that wait for a copy from another replica."""
         return self._catalog.set_aside
 
     async def record_losses(
         self, losses: Sequence[Loss], on_saved: Callable[[], None] = lambda: None, set_aside: Sequence[SetAside] = ()
     ) -> bool:
-        """Add to the record of losses, and replace `set_aside`.
+        """Save new data losses in the catalog file.
 
-        Returns whether that is durable. If not, a later save calls `on_saved`.
+        `set_aside` replaces the catalog's list of unreadable messages that may still be copied from another replica.
+        Returns whether the file was saved. If the write failed, `on_saved` is called once a later attempt succeeds.
         """
         async with self._lock:
             if not self.active:
@@ -249,7 +319,7 @@ class LifecycleManager:
             return not self.report.save_error
 
     async def clear_losses(self) -> Sequence[Loss]:
-        """Empty the record of losses, and return what it held. Raises `ServiceError`."""
+        """Clear the service's list of data losses on disk, and return the cleared entries. Raises `ServiceError`."""
         async with self._lock:
             self._require_active()
             cleared, self._catalog.losses = self._catalog.losses, ()
@@ -257,14 +327,20 @@ class LifecycleManager:
             return cleared
 
     async def allow_unmanaged(self) -> None:
-        """Raise the format version, before the first unmanaged data is created."""
+        """Upgrade the catalog's format version, to allow for stored data that has no catalog entry.
+
+        Call this before creating the first queue that has no resource, such as one that a client declares.
+        """
         if self._catalog.version < catalog_file.VERSION:
             async with self._lock:
                 self._catalog.version = catalog_file.VERSION
                 await self._save()
 
     async def retain(self, entry: CatalogEntry) -> None:
-        """Treat unmanaged data that is no longer served as detached."""
+        """Keep the data of a queue that a client declared, after the queue has been taken out of service.
+
+        The data is added to the catalog, and is then treated like that of a removed resource.
+        """
         async with self._lock:
             self._age()
             self._add_entry(entry)
@@ -276,12 +352,19 @@ class LifecycleManager:
         self._catalog.entries[entry.id] = replace(entry, state=DataState.REPLACED if taken else DataState.DELETED)
 
     def has_entry(self, data_id: str) -> bool:
-        """Return whether the catalog names some data, which is more than having found it on disk."""
+        """Return whether the catalog lists the data `data_id` under the name of a queue or peer.
+
+        The result is False for data that was discovered on disk and whose owner is unknown.
+        """
         return data_id in self._catalog.entries and bool(self._catalog.entries[data_id].name)
 
     @asynccontextmanager
     async def releasing(self, data_id: str) -> AsyncIterator[None]:
-        """Let a block turn detached data into unmanaged data. Raises `ServiceError` if it is not detached."""
+        """Hand the retained data of a removed queue over to the `with` block, and then remove it from the catalog.
+
+        The block turns the data into a queue that has no resource. Raises `ServiceError` if `data_id` is not the data
+        of a removed queue.
+        """
         async with self._lock:
             self.find(data_id)
             yield
@@ -289,14 +372,18 @@ class LifecycleManager:
             await self._save()
 
     async def _enforce_retention(self) -> None:
-        """Purge detached data when its retention ends, until cancelled."""
+        """Delete the data of removed queues or peers when its retention time ends, until cancelled."""
         while True:
             await self._clock.sleep(TICK_SECONDS)
             if (self.report.detached or self.report.save_error) and await self._expire() and self._conflicts:
                 await self._changed()
 
     async def close(self) -> None:
-        """Wait for the current operation and save the age of detached data. Later operations find nothing."""
+        """Shut down the manager, after waiting for any running operation.
+
+        This saves how long the data of removed queues or peers has been kept. Afterwards, the manager reports no such
+        data.
+        """
         async with self._lock:
             if self.active:
                 self._age()
@@ -328,7 +415,7 @@ class LifecycleManager:
                 log.info("data adopted", kind=self._backend.kind, name=entry.name, id=entry.id)
         violations = await self._backend.serve(catalog.attached())
         self._desired = desired
-        if [catalog.entries.pop(each) for each in self._backend.unmanaged() if each in catalog.entries]:
+        if [catalog.entries.pop(key) for key in self._backend.unmanaged() if key in catalog.entries]:
             await self._save()
         if handovers := self._backend.handovers():
             for entry in handovers:
@@ -344,7 +431,10 @@ class LifecycleManager:
         return {**violations, **self._conflicts}
 
     async def _assign(self, catalog: Catalog, desired: DesiredState, *, deleting: bool) -> dict[str, FieldViolation]:
-        """Like `Catalog.assign`, but also give the data of a removed resource to its successor."""
+        """Assign stored data to each configured queue or peer. A renamed resource keeps the data of its old name.
+
+        Returns a validation error, by resource name, for each resource that conflicts with stored data.
+        """
         before = dict(catalog.entries)
         conflicts = catalog.assign(desired.uid, desired.children, deleting=deleting)
         moved: set[str] = set()
@@ -355,7 +445,11 @@ class LifecycleManager:
         return catalog.assign(desired.uid, desired.children) if moved else conflicts
 
     async def _can_replace(self, former: CatalogEntry, current: CatalogEntry) -> bool:
-        """Return whether a successor gains by getting the former data in place of its own, and loses nothing."""
+        """Return whether a renamed resource can safely take over the data that it had under its old name.
+
+        `former` is that data, and `current` is the data under the new name. `current` would be replaced, so it must be
+        empty or not exist yet.
+        """
         existing = await self._backend.existing({former.id, current.id})
         if not self.active:  # Nothing is open yet, so nothing can be counted.
             return existing == {former.id}
@@ -364,7 +458,11 @@ class LifecycleManager:
         return existing == {former.id} or not (await self._inspect(former)).empty
 
     def _check_can_detach(self, desired: DesiredState, catalog: Catalog) -> None:
-        """Refuse a change that would wait for disk space after taking away the name that a purge needs."""
+        """Reject a configuration that removes a queue or peer whose writes are blocked by a full disk.
+
+        Removing the queue or peer would block too, because it must finish those writes. An administrator could then no
+        longer purge it by name to free the space.
+        """
         if not self.active or not (held_up := self._backend.held_up()):
             return
         after = catalog.copy()
@@ -376,7 +474,10 @@ class LifecycleManager:
                 raise FailedPreconditionError(f"{problem}: purge it first", reason="DISK_FULL")
 
     async def _review_detached(self) -> bool:
-        """Report newly detached data, and remove what is empty. Returns whether anything was removed."""
+        """Process data whose queue or peer was just removed: delete it if it is empty, and otherwise report it.
+
+        Returns whether any data was deleted.
+        """
         new = [await self._inspect(entry) for entry in self._catalog.detached() if entry.id not in self.report.detached]
         await self._erase([data for data in new if data.empty], "empty")
         retained = [data for data in new if data.entry.id in self._catalog.entries]
@@ -386,7 +487,10 @@ class LifecycleManager:
         return len(retained) < len(new)
 
     async def _expire(self) -> bool:
-        """Age the detached data, and return whether any has expired."""
+        """Delete the data of removed queues or peers whose retention has ended, and return whether there was any.
+
+        This also saves the age of the remaining data at intervals.
+        """
         async with self._lock:
             if not self.active:
                 return False
@@ -416,7 +520,10 @@ class LifecycleManager:
             return DetachedData(entry, 0, str(error))
 
     async def _erase(self, found: Sequence[DetachedData], reason: str) -> str:
-        """Delete data, then its entries. Returns the last error, if any."""
+        """Delete the stored data of removed queues or peers, and then their catalog entries.
+
+        Returns the last error message, or an empty string.
+        """
         if not found:
             return ""
         self._catalog.expect([data.entry.id for data in found], False)
@@ -464,12 +571,19 @@ class LifecycleManager:
         return self._desired
 
     def list_detached(self) -> Sequence[DetachedData]:
-        """Return all detached data, with the undo copies that have no entry, oldest first."""
+        """Return all retained data whose queue or peer is gone, oldest first.
+
+        This includes client-deleted queues that have no catalog entry.
+        """
         copies = self._backend.undo_copies() if self.active else ()
         return sorted([*self.report.detached.values(), *copies], key=lambda data: -data.entry.detached_seconds)
 
     def find(self, source: str) -> DetachedData:
-        """Return the detached data with a name or ID. Raises `ServiceError`."""
+        """Find the retained data of a removed queue or peer by its name or ID.
+
+        Raises `ServiceError` if the name is ambiguous, or if there is no such data. The data that a configured queue or
+        peer owns does not count.
+        """
         detached = {data.entry.id: data for data in self.list_detached()}
         kind = self._backend.kind
         if source in detached:
@@ -494,7 +608,7 @@ class LifecycleManager:
             raise FailedPreconditionError(
                 f"the name of {entry.id} is unknown: specify a target (--to)", reason="NO_TARGET"
             )
-        if child := next((each for each in desired.children if each.name == name), None):
+        if child := next((child for child in desired.children if child.name == name), None):
             if child.spec is None:
                 raise FailedPreconditionError(f"{kind} {name} is invalid: correct it first", reason="TARGET_INVALID")
             if conflict := entry.conflict(child.immutable):

@@ -1,4 +1,7 @@
-"""Reports detached, purged and missing data in the log, in metrics and as degradations."""
+"""Reports on a service's stored data in the log, in metrics and as degraded conditions.
+
+This covers data whose queue or peer was removed, data that was then deleted, and data that is missing from the disk.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -24,18 +27,24 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class DetachedData(NamedTuple):
-    """A catalog entry with its message count."""
+    """The retained data of a queue or peer that was removed: its catalog entry and its number of messages."""
 
     entry: CatalogEntry
     messages: int
     error: str = ""
     """Reason that the messages could not be counted."""
     claimed: bool = False
-    """Whether a reader relies on its positions, although it holds no message."""
+    """Whether a reader, such as a Spark job, has reserved this queue for its exclusive use.
+
+    Such data is kept even if it has no messages, because the reader relies on the queue's message positions.
+    """
 
     @property
     def empty(self) -> bool:
-        """Whether it is known to hold nothing worth retaining."""
+        """Whether this data of a removed queue or peer can be deleted without loss.
+
+        It must have no messages, must be readable, and must not be reserved by a reader such as a Spark job.
+        """
         return not (self.messages or self.error or self.claimed)
 
     def __str__(self) -> str:
@@ -46,50 +55,62 @@ class DetachedData(NamedTuple):
 
 
 class DetachedDataReport:
-    """Tracks the detached, purged and missing data of one service."""
+    """Tracks a service's retained data of removed queues or peers, and its data losses.
+
+    It reports them in the log, in metrics and as degraded conditions.
+    """
 
     def __init__(self, kind: str, clock: Clock) -> None:
         self.kind = kind
         self.retention = 0.0
-        """Seconds."""
+        """Seconds for which the data of a removed queue or peer is kept before it is deleted."""
         self.detached: dict[str, DetachedData] = {}
-        """By ID, oldest first."""
+        """The retained data of removed queues or peers, by data ID, oldest first."""
         self.claimants: dict[str, str] = {}
-        """By the ID of detached data, the resource that now has its queue or peer."""
+        """For the retained data of a removed resource, the name of a configured resource that could use it.
+
+        That resource defines the same queue or peer as the removed one did. The key is the data's ID.
+        """
         self.aged_at = clock.monotonic()
-        """The time up to which the entries count their `detached_seconds`."""
+        """Monotonic time at which the ages (`detached_seconds`) of removed queues' or peers' data were last updated."""
         self.save_error = ""
         """The error from the last attempt to save the catalog, if it failed."""
         self.losses: Sequence[Loss] = ()
-        """The catalog's record, as it was last saved."""
+        """The service's data losses on disk, as they were last saved in its catalog file."""
         self.unrecorded: list[Loss] = []
-        """Losses for the next save of the catalog."""
+        """Losses that are still to be added to the catalog when it is next saved."""
         self.missing_ids: set[str] = set()
-        """The data that has been reported as missing since the start."""
+        """IDs of the data that has been reported as missing since the service started."""
         self._clock = clock
         self._purged = Counter(command=0, retention=0)
         self._expiries: list[tuple[float, DetachedData]] = []
 
     def missing(self, entry: CatalogEntry, kind: str | None = None) -> None:
-        """Record that the data of an entry was not on disk at the start. An empty `kind` means it has no resource."""
+        """Record and log that a queue's or peer's data was missing from the disk when the service started.
+
+        An empty `kind` means that the queue has no resource.
+        """
         kind = self.kind if kind is None else kind
         self.missing_ids.add(entry.id)
         self.unrecorded.append(Loss(DATA_MISSING, entry.name, kind))
         log.error("stored data is missing", kind=kind, name=entry.name, id=entry.id)
 
     def add(self, data: DetachedData) -> None:
-        """Record newly detached data."""
+        """Record and log that a queue or peer was removed, and that its data is now kept for the retention time."""
         self.detached[data.entry.id] = data
         left = format_duration(timedelta(seconds=round(self.retention_left(data))))
         self._logger(data)("data detached", **self._fields(data), purged_in=left, see="forebay detached list")
 
     def update(self, entries: Iterable[CatalogEntry]) -> None:
-        """Refresh the name, state and age of detached data from the catalog's entries."""
+        """Update the name, state and age of removed queues' or peers' retained data from the catalog's entries."""
         known = self.detached
         self.detached = {entry.id: known[entry.id]._replace(entry=entry) for entry in entries if entry.id in known}
 
     def purged(self, data: DetachedData, reason: str) -> None:
-        """Record that data was deleted."""
+        """Record that the retained data of a removed queue or peer was deleted.
+
+        Unless it was empty, log and count that.
+        """
         self.detached.pop(data.entry.id, None)
         if data.empty:
             return
@@ -99,19 +120,22 @@ class DetachedDataReport:
             self._expiries.append((self._clock.monotonic(), data))
 
     def age(self, data: DetachedData) -> float:
-        """Return the seconds of uptime since data was detached."""
+        """Return the seconds of service uptime since the queue or peer that owned this data was removed."""
         return data.entry.detached_seconds + self._clock.monotonic() - self.aged_at
 
     def retention_left(self, data: DetachedData) -> float:
-        """Return the seconds of uptime until data is purged."""
+        """Return the seconds of service uptime that remain until a removed queue's or peer's data is deleted."""
         return max(0.0, self.retention - self.age(data))
 
     def expired(self) -> list[DetachedData]:
-        """Return the data whose retention has ended."""
+        """Return the data of removed queues or peers that has been kept for the full retention time."""
         return list(takewhile(lambda data: not self.retention_left(data), self.detached.values()))
 
     def degradations(self) -> Iterator[Degradation]:
-        """Yield the conditions that need an administrator's attention."""
+        """Yield degraded conditions for data losses, an unsaved catalog, and retained or expired ownerless data.
+
+        Data is ownerless once its queue or peer has left the configuration.
+        """
         since = self._clock.monotonic() - EXPIRY_SHOWN_SECONDS
         self._expiries = [(when, data) for when, data in self._expiries if when > since]
         yield from losses.degradations(self.losses)
@@ -152,7 +176,10 @@ class DetachedDataReport:
         yield from losses.collect(self.losses)
 
     def _unexpected(self) -> list[DetachedData]:
-        """Return the data that needs a decision. Deleting a queue is routine, so its undo copy needs none."""
+        """Return the retained data without a queue or peer that an administrator should look at.
+
+        Queues that clients have deleted are omitted, since deleting a queue is routine.
+        """
         return [data for data in self.detached.values() if not data.entry.is_undo_copy]
 
     def _logger(self, data: DetachedData) -> Callable[..., None]:

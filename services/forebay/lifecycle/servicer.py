@@ -28,12 +28,15 @@ MAX_SOURCE_LENGTH = 253
 
 
 def not_configured() -> UnavailableError:
-    """Return the error of a service that has not opened its data."""
+    """Return the error for a call that arrives before the service has a valid configuration."""
     return UnavailableError("the service has no valid configuration yet", retry_after=5.0)
 
 
 class LifecycleServicer(LifecycleServiceServicer):
-    """Validates requests. An operation that has begun completes even if its caller disconnects."""
+    """The gRPC handlers for the data of removed queues or peers, and for the list of data losses.
+
+    An operation that has begun completes even if its caller disconnects.
+    """
 
     def __init__(self, manager: LifecycleManager, unavailable: Callable[[], UnavailableError] = not_configured) -> None:
         self._manager = manager
@@ -45,7 +48,7 @@ class LifecycleServicer(LifecycleServiceServicer):
         return str(pb.DESCRIPTOR.services_by_name["LifecycleService"].full_name)
 
     async def ListDetached(self, request: pb.ListDetachedRequest, context: Context) -> pb.ListDetachedResponse:
-        """List detached data."""
+        """Return one page of the data that the service still keeps for removed queues or peers."""
         if request.page_size or request.page_token:
             return self._page_by_id(request.page_token, min(request.page_size or PAGE_SIZE, PAGE_SIZE))
         found, end = self._active().list_detached(), request.offset + PAGE_SIZE
@@ -53,14 +56,18 @@ class LifecycleServicer(LifecycleServiceServicer):
         return pb.ListDetachedResponse(detached=page, next_offset=end if end < len(found) else 0)
 
     def _page_by_id(self, after: str, size: int) -> pb.ListDetachedResponse:
-        """An entry's age changes between pages, but its ID does not."""
+        """Return one page of the list of data that is kept for removed queues or peers.
+
+        The page has up to `size` entries, with data IDs above `after`. It is sorted by ID rather than age, because IDs
+        do not change between calls.
+        """
         following = (data for data in self._active().list_detached() if data.entry.id > after)
         found = sorted(following, key=lambda data: data.entry.id)
         token = found[size - 1].entry.id if len(found) > size else ""
         return pb.ListDetachedResponse(detached=map(self._message, found[:size]), next_page_token=token)
 
     async def Reattach(self, request: pb.ReattachRequest, context: Context) -> pb.ReattachResponse:
-        """Attach detached data to a queue or peer."""
+        """Give the retained data of a removed queue or peer to the queue or peer named in the request."""
         _check(request.source, request.target)
         data, attached = await asyncio.shield(
             self._active().reattach(request.source, request.target, swap=request.swap)
@@ -68,18 +75,18 @@ class LifecycleServicer(LifecycleServiceServicer):
         return pb.ReattachResponse(data=self._message(data), attached=attached)
 
     async def PurgeDetached(self, request: pb.PurgeDetachedRequest, context: Context) -> pb.PurgeDetachedResponse:
-        """Delete detached data."""
+        """Permanently delete the retained data of a removed queue or peer."""
         _check(request.source)
         found = self._active().find(request.source)
         record_action("purging detached data", *current_client(), name=found.entry.name, id=found.entry.id)
         return pb.PurgeDetachedResponse(data=self._message(await asyncio.shield(self._active().purge(request.source))))
 
     async def ListLosses(self, request: pb.ListLossesRequest, context: Context) -> pb.ListLossesResponse:
-        """Return the record of losses."""
+        """Return the list of data that the service has found missing or damaged on its disk."""
         return pb.ListLossesResponse(losses=map(_loss_message, self._active().report.losses))
 
     async def ClearLosses(self, request: pb.ClearLossesRequest, context: Context) -> pb.ClearLossesResponse:
-        """Empty the record of losses."""
+        """Clear the list of data that was found missing or damaged, and return the cleared entries."""
         manager = self._active()
         record_action("clearing losses", *current_client(), losses="; ".join(map(str, manager.report.losses)))
         return pb.ClearLossesResponse(losses=map(_loss_message, await asyncio.shield(manager.clear_losses())))

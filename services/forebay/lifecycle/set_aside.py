@@ -1,4 +1,7 @@
-"""The record of unreadable messages that another replica may still hold. It is in the catalog. No I/O."""
+"""Records of unreadable messages that may still be recovered from another replica. No I/O.
+
+The records are saved in the service's catalog file.
+"""
 
 from dataclasses import dataclass, field
 
@@ -8,23 +11,33 @@ from forebay.util.plurals import Count
 
 @dataclass(frozen=True)
 class SetAside:
-    """Messages of one priority level of a queue that are neither acknowledged nor lost yet."""
+    """Unreadable messages of one priority level of a queue, which wait for a copy from another replica."""
 
     uid: str
     level: int
     name: str
     kind: str
-    """With `name`, the subject of the loss that this may become."""
+    """Resource kind of the queue that has the unreadable messages.
+
+    If no replica supplies a copy of them, the loss is recorded under this kind and `name`.
+    """
     spans: tuple[tuple[int, int], ...] = ()
-    """Start and end (exclusive) of each range of sequence numbers, ascending."""
+    """The sequence numbers of the unreadable messages, as ascending (start, end) ranges. The end is exclusive."""
     ids: dict[int, str] = field(default_factory=dict)
-    """Message IDs in hexadecimal, as far as they are known. A diverged replica has others under the same numbers."""
+    """The IDs of the unreadable messages in hexadecimal, by sequence number, as far as they are known.
+
+    They are used to check that another replica has the same messages. A replica that has diverged can have different
+    messages under the same sequence numbers.
+    """
     records: int = 0
-    """Damaged records whose messages are unknown. If there are any, `spans` has all numbers that they may have had."""
+    """Number of damaged disk records for which it is unknown which messages they contained.
+
+    If it is not 0, `spans` includes every sequence number that those messages might have had.
+    """
 
     @property
     def ranges(self) -> list[range]:
-        """The sequence numbers."""
+        """The sequence numbers of the unreadable messages, as ranges."""
         return [range(*span) for span in self.spans]
 
     @property
@@ -33,7 +46,7 @@ class SetAside:
         return 0 if self.records else sum(map(len, self.ranges))
 
     def loss(self) -> Loss:
-        """Return what is lost if no replica has a copy."""
+        """Return the data loss to record if no replica has a copy of these unreadable messages."""
         return Loss(MESSAGES_LOST, self.name, self.kind, self.messages, self.records)
 
     def __str__(self) -> str:

@@ -1,6 +1,7 @@
-"""Finds the detached data that belongs to a resource with another name. No I/O.
+"""Finds the stored data that a renamed resource has left under its old name. No I/O.
 
-A new Helm release or a kustomize prefix renames a resource, while its clients keep using the same queue or peer.
+A new Helm release name or a kustomize prefix can rename a resource, although it still defines the same queue or peer
+for its clients.
 """
 
 from collections.abc import Callable, Hashable, Iterator, Mapping
@@ -8,15 +9,19 @@ from collections.abc import Callable, Hashable, Iterator, Mapping
 from forebay.lifecycle.catalog import Catalog, CatalogEntry, DataState, Settings
 
 ClientKey = Callable[[str, Settings], Hashable]
-"""Returns what identifies a queue or peer to its users, given the name and the valid spec of its resource."""
+"""A function that returns how clients identify a queue or peer, given its resource's name and valid spec.
+
+Two resources with the same result define the same queue or peer.
+"""
 
 
 def successions(
     catalog: Catalog, before: Mapping[str, CatalogEntry], key: ClientKey
 ) -> Iterator[tuple[CatalogEntry, CatalogEntry]]:
-    """Yield the data of a removed resource, the most recent first, and the entry of the resource that succeeds it.
+    """Yield the old and the new catalog entry of each resource that seems to have been renamed, newest first.
 
-    Only a change makes a successor: one of the two has just left or arrived, compared with the entries `before`.
+    A rename is assumed if a removed resource and a configured one define the same queue or peer. At least one of the
+    two must have just been removed or added, compared with the entries in `before`.
     """
     for former, current in _with_same_key(catalog, key):
         # Without a UID, an administrator has reattached it to a name that is yet to come.
@@ -29,12 +34,15 @@ def successions(
 
 
 def claimants(catalog: Catalog, key: ClientKey) -> dict[str, str]:
-    """Return the name of the resource whose users would expect some detached data, by the ID of that data."""
+    """Find configured resources that define the same queue or peer as a removed resource did.
+
+    Returns a map from the ID of the removed resource's retained data to the name of the configured resource.
+    """
     return {former.id: current.name for former, current in _with_same_key(catalog, key)}
 
 
 def _with_same_key(catalog: Catalog, key: ClientKey) -> Iterator[tuple[CatalogEntry, CatalogEntry]]:
-    detached = [each for each in reversed(catalog.detached()) if not each.is_undo_copy]
+    detached = [entry for entry in reversed(catalog.detached()) if not entry.is_undo_copy]
     if not detached:
         return
     attached: dict[Hashable, list[CatalogEntry]] = {}
