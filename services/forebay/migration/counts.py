@@ -1,4 +1,4 @@
-"""The counts of a migration for each queue."""
+"""Counts, for each queue, the messages that a migration between two brokers has moved or left behind."""
 
 from dataclasses import asdict, dataclass
 from typing import Any
@@ -6,49 +6,66 @@ from typing import Any
 
 @dataclass
 class QueueCounts:
-    """One run's account of a queue: `before + arrived - removed == moved + left`."""
+    """The message counts of one queue in one run of a migration between brokers.
+
+    They satisfy `before + arrived - removed == moved + left`.
+    """
 
     queue: str
-    """The qualified name."""
+    """The queue's name, qualified with its virtual host."""
     before: int = 0
-    """Messages in the source when the run first saw the queue."""
+    """Number of messages in the source broker's queue when this migration run first saw the queue."""
     moved: int = 0
     """Messages that the target has confirmed."""
     possible_duplicates: int = 0
-    """Those of `moved` that the source had delivered before."""
+    """Number of moved messages that may be duplicates.
+
+    For example, the source broker may have delivered a message before it was moved.
+    """
     left: int = 0
-    """Messages in the source now."""
+    """Number of messages that are still in the source broker's queue."""
     is_counted: bool = True
-    """False if the source does not tell how many are left."""
+    """Whether the source broker reports how many messages are left in the queue."""
     in_store: int | None = None
-    """Messages in the target's queue at the end; None if that is unknown."""
+    """Number of messages in the target broker's queue when the migration ends, or None if unknown."""
     discarded: int = 0
-    """Messages that expired in the target's queue during the run, or that its length limit pushed out."""
+    """Number of messages that the target broker's queue has dropped during this migration run.
+
+    They either expired or exceeded the queue's length limit.
+    """
     problem: str = ""
-    """Why messages do not move, with the remedy."""
+    """Why this queue's messages cannot be moved to the target broker, and how to fix that; empty if they can."""
     notice: str = ""
-    """What a move changes or risks for these messages."""
+    """A warning about what moving this queue's messages changes or risks."""
 
     @property
     def may_have_messages(self) -> bool:
-        """Whether the source is not known to be empty."""
+        """Whether the source may still have messages, because some are left or their number is unknown."""
         return bool(self.left) or not self.is_counted
 
     @property
     def left_text(self) -> str:
-        """`left`, for people."""
+        """The number of messages left in the source, formatted for display."""
         return f"{self.left:,}" if self.is_counted else "an unknown number"
 
     @property
     def arrived(self) -> int:
-        """By how much new messages exceeded those that expired or were consumed in the source."""
+        """Net number of messages by which the source queue has grown during the migration, apart from moved ones.
+
+        It is the number published minus the number that expired or were consumed by other clients, or 0 if that is
+        negative.
+        """
         return max(0, self.moved + self.left - self.before)
 
     @property
     def removed(self) -> int:
-        """The opposite of `arrived`."""
+        """Net number of messages by which the source queue has shrunk during the migration, apart from moved ones.
+
+        It is the number that expired or were consumed by other clients minus the number published, or 0 if that is
+        negative.
+        """
         return max(0, self.before - self.moved - self.left)
 
     def as_json(self) -> dict[str, Any]:
-        """Return all counts by name."""
+        """Return all fields by name, together with `arrived` and `removed`, for JSON output."""
         return asdict(self) | {"arrived": self.arrived, "removed": self.removed}

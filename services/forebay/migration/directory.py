@@ -1,4 +1,7 @@
-"""A directory of manifests in which single resources can be replaced. All others keep their text and comments."""
+"""Edits individual resources in a directory of YAML manifests.
+
+The resources that are not edited keep their exact text, including comments.
+"""
 
 import json
 import os
@@ -47,10 +50,14 @@ def _store_of(manifest: Any) -> object:
 
 
 class ManifestDirectory:
-    """Changes stay in memory until `write`. The constructor raises `ManifestError` or `InputError`."""
+    """A directory of Kubernetes manifests in which resources can be added, replaced and removed.
+
+    Changes stay in memory until `write` is called. The constructor reads the directory, and raises `ManifestError` or
+    `InputError`.
+    """
 
     def __init__(self, path: Path | None) -> None:
-        """Without a path, it is empty and cannot be written."""
+        """Read a directory. Without a path, it is empty and cannot be written."""
         self._path = path or Path()
         files = sorted(path.iterdir()) if path and path.exists() else []
         self._files = {
@@ -61,11 +68,11 @@ class ManifestDirectory:
         self._json_files = _read_json(self._path) if any(file.suffix.lower() == ".json" for file in files) else {}
         self._files |= self._json_files
         self.was_empty = not self._files
-        self._documents = {title_of(each.value): each for documents in self._files.values() for each in documents}
+        self._documents = {title_of(doc.value): doc for documents in self._files.values() for doc in documents}
         self._sizes = {name: len(self._text(name).encode()) for name in self._files}
         self._changed: dict[str, None] = {}
         self.backups: set[str] = set()
-        """The files that lose comments, and so are kept as NAME.orig."""
+        """Names of the files that `write` first backs up as NAME.orig, because rewriting them loses comments."""
 
     @property
     def changed_files(self) -> list[Path]:
@@ -74,17 +81,20 @@ class ManifestDirectory:
 
     @property
     def unlisted_files(self) -> list[str]:
-        """The new files, if a kustomization would have to list them."""
+        """The names of the new manifest files that must be added to the directory's Kustomize file.
+
+        The list is empty if the directory has no Kustomize file.
+        """
         has_kustomization = not self._files.keys().isdisjoint(KUSTOMIZATION_FILES)
         return [name for name in self._changed if has_kustomization and not (self._path / name).exists()]
 
     def resources_of(self, store: str) -> list[Manifest]:
         """Return the resources that refer to a Store."""
-        manifests = (each.value for documents in self._files.values() for each in documents)
-        return [each for each in manifests if title_of(each) and _store_of(each) == store]
+        manifests = (document.value for documents in self._files.values() for document in documents)
+        return [manifest for manifest in manifests if title_of(manifest) and _store_of(manifest) == store]
 
     def get(self, title: str) -> Manifest | None:
-        """Return a resource."""
+        """Return the resource with the title `Kind/name`, or None."""
         return self._documents[title].value if title in self._documents else None
 
     def file_of(self, title: str) -> str:
@@ -92,7 +102,11 @@ class ManifestDirectory:
         return self._documents[title].file
 
     def add(self, file: str, manifest: Manifest) -> None:
-        """Append a resource to a file or, if that would become too large to be read, to one with a similar name."""
+        """Append a resource's manifest to the named file.
+
+        If the file would become too large to be read back, the manifest goes into an overflow file, such as
+        `NAME-more.yaml`.
+        """
         text = dump_manifests([manifest])
         size = len(f"\n---\n{text}".encode())
         while self._sizes.get(file, 0) + size > MAX_TEXT_BYTES and self._sizes.get(file):
@@ -119,7 +133,7 @@ class ManifestDirectory:
         self._changed[document.file] = None
 
     def check(self) -> None:
-        """Raise `InputError` unless all resources are valid together."""
+        """Raise `InputError` unless the directory's manifests, with the pending changes, are valid together."""
         with TemporaryDirectory() as name:
             for file in self._files:
                 if file not in KUSTOMIZATION_FILES:
@@ -135,13 +149,13 @@ class ManifestDirectory:
         """Write the changed files. Only the owner may read one with a Secret."""
         self._path.mkdir(parents=True, exist_ok=True)
         for name in self._changed:
-            is_private = any(title_of(each.value).startswith("Secret/") for each in self._files[name])
+            is_private = any(title_of(doc.value).startswith("Secret/") for doc in self._files[name])
             if name in self.backups:
                 write_file(self._path / f"{name}.orig", (self._path / name).read_bytes(), is_private=is_private)
             write_file(self._path / name, self._text(name).encode(), is_private=is_private)
 
     def _text(self, file: str) -> str:
-        return "".join(each.text for each in self._files[file])
+        return "".join(document.text for document in self._files[file])
 
 
 def write_file(path: Path, content: bytes, *, is_private: bool) -> None:
@@ -173,7 +187,7 @@ def _read(file: Path) -> Iterator[_Document]:
         raise InputError(problem, "Remove it, or specify another directory with --to.")
     for part in _DOCUMENT_START.split(text):
         try:
-            values = [_resource(each) for each in parse_documents(str(file), part)]
+            values = [_resource(parsed) for parsed in parse_documents(str(file), part)]
         except ManifestError:
             # This raises an error with its line in the file, unless the part is only a directive of the next.
             for document in parse_documents(str(file), text):
@@ -183,7 +197,10 @@ def _read(file: Path) -> Iterator[_Document]:
 
 
 def _read_json(directory: Path) -> dict[str, list[_Document]]:
-    """Return the resources that a directory's JSON files add to its YAML files, by file name."""
+    """Read the manifests in a directory's JSON files, and return them by file name.
+
+    Manifests that the directory's YAML files already define are left out.
+    """
     files: dict[str, list[_Document]] = {}
     for document in find_documents([directory], []):
         file = Path(document.file)

@@ -1,4 +1,4 @@
-"""Names the messages that a migration may have stored twice."""
+"""Writes a file that lists the messages which a migration may have stored twice in the target broker."""
 
 import json
 import os
@@ -13,7 +13,10 @@ from forebay.util.command_errors import CliError
 
 
 def record_duplicates(path: Path, queue: str, messages: Sequence[pb.Message]) -> None:
-    """Append one line of JSON for each message, durably, so that it outlasts a kill. Raises `CliError`."""
+    """Append one JSON line for each possibly duplicated message to the file at `path`.
+
+    The file is synced to disk, so that the lines survive if the process is killed. Raises `CliError`.
+    """
     lines = "".join(json.dumps({"queue": queue, **identify(message)}) + "\n" for message in messages)
     try:
         with path.open("a", encoding="utf-8") as file:
@@ -25,7 +28,10 @@ def record_duplicates(path: Path, queue: str, messages: Sequence[pb.Message]) ->
 
 
 def identify(message: pb.Message) -> dict[str, str | None]:
-    """Return what tells a message from others, without its content."""
+    """Return the fields by which a user can recognize a message without seeing its body.
+
+    They are the exchange, routing key, message ID, correlation ID, and SHA-256 hash of the body.
+    """
     try:
         properties = Properties.decode(message.amqp_properties)
     except AmqpError:

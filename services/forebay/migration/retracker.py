@@ -23,14 +23,17 @@ MAX_ENTRIES = 10_000
 MAX_VALUE_LENGTH = 2048
 MAX_DEPTH = 10
 MAX_KEYS = 20
-"""Maximum keys of one entry. With `MAX_VALUE_LENGTH`, this bounds what a YAML alias can expand to."""
+"""Maximum number of YAML keys in one tracker's entry.
+
+Together with `MAX_VALUE_LENGTH`, it keeps YAML aliases from expanding to a huge size.
+"""
 
 _TOO_DEEP = f"is nested more than {MAX_DEPTH} levels deep; expected a flat list"
 _TOO_LONG = f"exceeds the limit of {MAX_ENTRIES:,} entries; shorten the list"
 _FIELDS = {"uri": "url", "host": "hostHeader", "ip": "externalIp"}
 _KEYS = ("uri", "name", "ip", "host")
 _MAX_LABEL_LENGTH = 55
-"""Like the name limit, this is below the RFC 1123 limit to leave space for a numeric suffix."""
+"""Maximum length of one label of a name. It is below the RFC 1123 limit, to leave space for a numeric suffix."""
 _MAX_NAME_LENGTH = 240
 _MAX_SHOWN_LENGTH = 80
 _URL_LINE = re.compile(r"^[ \t\"']*(?:bt-tracker=)?(?:https?|udp|wss?)://", re.IGNORECASE | re.MULTILINE)
@@ -44,7 +47,7 @@ _ORIGIN = re.compile(r"([A-Za-z]+://)?(?:[^/?#@]*@)?([^/?#]*)")
 
 
 class Note(NamedTuple):
-    """An entry, or part of one, that was not imported."""
+    """A message to the user about a tracker, or one of its settings, that was not imported."""
 
     location: str
     subject: str
@@ -53,7 +56,7 @@ class Note(NamedTuple):
 
 
 class ImportedForwarders(NamedTuple):
-    """The result of an import."""
+    """The Forwarder manifests generated from lists of trackers, with reports of what was not imported."""
 
     manifests: list[dict[str, Any]]
     notes: list[Note]
@@ -70,15 +73,17 @@ class _UnusableError(Exception):
 
 
 def lists_trackers(text: str) -> bool:
-    """Return whether any line of a file looks like an entry of a tracker list."""
+    """Return whether a file's text looks like a list of BitTorrent trackers, because some line has a tracker URL."""
     return _URI_LINE.search(text) is not None
 
 
 def read_forwarders(files: Iterable[tuple[str, str]], announcer: str) -> ImportedForwarders:
-    """Return a valid Forwarder manifest for each usable entry of the files, given by name and text, in order.
+    """Convert lists of BitTorrent trackers to Forwarder manifests, one for each usable entry, in order.
 
-    A manifest takes its entry's name, or else the host of its URI, made valid and unique. Raises `ForwardersFileError`
-    if a file is malformed, or if there are entries but none is usable.
+    `files` has (file name, text) pairs. Each manifest is named after its entry, or after the host of its URI if the
+    entry has no name. Names are adjusted to be valid and unique.
+
+    Raises `ForwardersFileError` if a file is malformed, or if there are entries but none is usable.
     """
     manifests: dict[frozenset[tuple[str, str]], dict[str, Any]] = {}
     notes, names = [], _UniqueNames()
@@ -120,7 +125,10 @@ def _is_yaml(text: str, first_line: str) -> bool:
 
 
 def _plain_entries(lines: Iterable[str]) -> Iterator[_Entry]:
-    """Yield the URLs of each line. Several may be separated by blanks, bars, or commas as in aria2's `bt-tracker`."""
+    """Yield an entry for each tracker URL in the lines of a plain text file.
+
+    A line may have several URLs, separated by spaces, by `|`, or by commas as in aria2's `bt-tracker` option.
+    """
     for number, line in enumerate(lines, start=1):
         urls = [word for word in _SEPARATOR.split(line.removeprefix("bt-tracker=")) if "://" in word]
         for url in urls or filter(None, [line]):
@@ -128,14 +136,20 @@ def _plain_entries(lines: Iterable[str]) -> Iterator[_Entry]:
 
 
 def _without_columns(url: str) -> str:
-    """Cut off the further columns of a CSV row. In a query, commas and semicolons belong to the URL."""
+    """Return the tracker URL at the start of a CSV row, without the columns that follow it.
+
+    A comma or semicolon after the URL's `?` is treated as part of its query string, and not as a column separator.
+    """
     path, mark, query = url.partition("?")
     first, *others = re.split(r"[,;\"]", path, maxsplit=1)
     return first if others else path + mark + query.partition('"')[0]
 
 
 def _yaml_entries(file: str, text: str) -> Iterator[_Entry]:
-    """Yield the list's entries. Values are taken as written, so `0123` and `off` stay text."""
+    """Parse a YAML list of trackers, and yield one entry per tracker.
+
+    All values are kept as text, so `0123` does not become a number, nor `off` a boolean.
+    """
     try:
         _check_size(file, text)
         documents = list(yaml.compose_all(text, Loader=Loader))
@@ -157,7 +171,10 @@ def _yaml_entries(file: str, text: str) -> Iterator[_Entry]:
 
 
 def _check_size(file: str, text: str) -> None:
-    """Refuse a large or deeply nested file before its nodes are built."""
+    """Raise `ForwardersFileError` if a YAML file is too long or too deeply nested.
+
+    The check scans the text without loading it as a document.
+    """
     depth = 0
     for count, event in enumerate(yaml.parse(text, Loader=Loader)):
         depth += isinstance(event, yaml.CollectionStartEvent) - isinstance(event, yaml.CollectionEndEvent)
@@ -174,9 +191,9 @@ def _yaml_entry(node: yaml.Node) -> _Entry:
     if not isinstance(node, yaml.MappingNode) or len(node.value) > MAX_KEYS:
         return _Entry(line, {}, "expected a URL, or a mapping such as `uri: http://…/announce`")
     merged = [value for key, value in node.value if key.value == "<<" and isinstance(value, yaml.MappingNode)]
-    pairs = [pair for each in merged for pair in each.value[:MAX_KEYS]]
+    pairs = [pair for base in merged for pair in base.value[:MAX_KEYS]]
     pairs += [(key, value) for key, value in node.value if key.value != "<<" or value not in merged]
-    if not all(isinstance(each, yaml.ScalarNode) for pair in pairs for each in pair):
+    if not all(isinstance(part, yaml.ScalarNode) for pair in pairs for part in pair):
         return _Entry(line, {}, "its values must be strings, not lists or mappings")
     return _Entry(
         line, {key.value[:_MAX_SHOWN_LENGTH].lower(): value.value for key, value in pairs if not _is_null(value)}
@@ -188,7 +205,10 @@ def _is_null(node: yaml.Node) -> bool:
 
 
 def _usable_fields(entry: _Entry) -> dict[str, str]:
-    """Return an entry's known, non-empty fields, with the URL normalized. Raises `_UnusableError`."""
+    """Return the supported, non-empty settings of one tracker in the input file, with its URL normalized.
+
+    Raises `_UnusableError` if the tracker cannot be imported.
+    """
     if entry.problem:
         raise _UnusableError(entry.problem)
     if any(len(value) > MAX_VALUE_LENGTH for value in entry.fields.values()):
@@ -223,7 +243,7 @@ def _origin(uri: str) -> str:
 
 
 def _manifest(fields: dict[str, str], announcer: str, names: _UniqueNames) -> dict[str, Any]:
-    """Build and validate an entry's manifest. Raises `_UnusableError`."""
+    """Build and validate the Forwarder manifest for one tracker. Raises `_UnusableError`."""
     spec = {"announcerRef": {"name": announcer}} | {new: fields[old] for old, new in _FIELDS.items() if old in fields}
     metadata = {"name": _name(fields)}
     manifest = {"apiVersion": API_VERSION, "kind": "Forwarder", "metadata": metadata, "spec": spec}
@@ -234,7 +254,7 @@ def _manifest(fields: dict[str, str], announcer: str, names: _UniqueNames) -> di
 
 
 def _name(fields: dict[str, str]) -> str:
-    """Derive a valid RFC 1123 name from an entry."""
+    """Derive a valid Kubernetes resource name (RFC 1123) from a tracker's name or host name."""
     wanted = fields.get("name") or urlsplit(fields["uri"]).hostname or ""
     labels = re.sub(r"[^a-z0-9.]+", "-", wanted.lower()).split(".")
     fitting = [label.strip("-")[:_MAX_LABEL_LENGTH].rstrip("-") for label in labels]

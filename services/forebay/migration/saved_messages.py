@@ -1,4 +1,8 @@
-"""Keeps on disk the messages that their broker would discard if a migration returned them."""
+"""Saves messages to disk during a broker migration, so that an interruption cannot lose them.
+
+This is needed for a message that has reached its queue's delivery limit, because the source broker would discard it
+instead of requeuing it. Its file is deleted once the target broker has confirmed the message.
+"""
 
 import json
 import time
@@ -14,13 +18,16 @@ DIRECTORY = "unconfirmed-messages"
 
 
 class SavedMessages:
-    """One file for each message: a line with the queue's name in JSON, and then the serialized `Message`."""
+    """Stores messages on disk during a migration, in one file for each message.
+
+    A file's first line is the queue's name as a JSON string. The rest of the file is the serialized `Message`.
+    """
 
     def __init__(self, directory: Path, broker: str) -> None:
-        """Find what earlier runs have saved for the broker with this name. Raises `CliError`."""
+        """Index the message files that earlier migration runs saved for this broker. Raises `CliError`."""
         self.directory = directory
         self.files: dict[str, list[Path]] = defaultdict(list)
-        """By queue, the oldest first."""
+        """Maps each queue's name to the files of its saved messages, oldest first."""
         self._suffix = "." + sha256(broker.encode()).hexdigest()[:12]
         self._number = time.time_ns()
         for file in sorted(directory.glob(f"*{self._suffix}")):
@@ -31,7 +38,10 @@ class SavedMessages:
         return len(self.files.get(queue, ()))
 
     def add(self, queue: str, content: bytes) -> Path:
-        """Save a message so that it outlasts a kill, and return its file. Raises `OSError`."""
+        """Write a serialized message to a new file, so that it survives a crash, and return the file.
+
+        Raises `OSError`.
+        """
         self._number += 1
         file = self.directory / f"{self._number:020}{self._suffix}"
         self.directory.mkdir(mode=0o700, exist_ok=True)
@@ -44,7 +54,7 @@ class SavedMessages:
         return _read(file)[1]
 
     def remove(self, queue: str, file: Path) -> None:
-        """Forget a message that the Store has confirmed."""
+        """Delete the file of a message that the target has confirmed."""
         file.unlink(missing_ok=True)
         self.files[queue].remove(file)
         with suppress(OSError):  # It has other files.

@@ -9,14 +9,14 @@ class SourceLocation(NamedTuple):
 
     file: str
     line: int
-    """Starts at 1."""
+    """The line number, starting at 1."""
 
     def __str__(self) -> str:
         return f"{self.file}:{self.line}"
 
 
 class Note(NamedTuple):
-    """A setting that could not be converted, or was changed."""
+    """A message to the user about an INN setting that the import has dropped or changed."""
 
     location: SourceLocation
     subject: str
@@ -32,14 +32,17 @@ class Note(NamedTuple):
 
 @dataclass
 class PeerDraft:
-    """A Peerfeed under construction."""
+    """The settings collected so far for one Peerfeed resource while INN's configuration files are converted.
+
+    They are validated and turned into a manifest later.
+    """
 
     site: str
     """The peer's name in INN's files."""
     location: SourceLocation
     """The place where the peer is defined."""
     spec: dict[str, Any] = field(default_factory=dict)
-    """The Peerfeed spec in manifest form."""
+    """The `spec` of the Peerfeed being built, as a dict with the field names of a manifest."""
     username: str = ""
     password: str = field(default="", repr=False)
     notes: list[Note] = field(default_factory=list)
@@ -53,10 +56,17 @@ class PeerDraft:
         held[name] = value
 
     def note(self, location: SourceLocation, subject: str, reason: str) -> None:
-        """Add a note about a setting that does not affect which articles the peer receives."""
+        """Record a warning that one of the peer's INN settings was dropped or changed.
+
+        If the setting decides which articles the peer receives, use `pause_with_note` instead.
+        """
         self.notes.append(Note(location, f"{self.site}: {subject}", reason))
 
     def pause_with_note(self, location: SourceLocation, subject: str, reason: str) -> None:
-        """Add a note about a lost selection rule, and pause the peer so that it receives nothing until reviewed."""
+        """Record a warning that an INN setting could not be converted, and mark the Peerfeed as paused.
+
+        Use this for a setting that decides which articles the peer receives. The peer then gets nothing until the user
+        has reviewed it.
+        """
         self.put("pause", True)
         self.note(location, subject, f"{reason}; the peer is paused until you review it")

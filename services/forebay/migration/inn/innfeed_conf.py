@@ -37,7 +37,7 @@ class ConfToken(NamedTuple):
     """One lexical token."""
 
     kind: str
-    """`word`, `string`, `character`, `sign` or `include`."""
+    """The type of the token: `word`, `string`, `character`, `sign` or `include`."""
     text: str
     """The token's text, without quotes and escapes."""
     location: SourceLocation
@@ -130,7 +130,10 @@ def read_innfeed_conf(file: Path, text: str, load: Callable[[Path], str]) -> Inn
 
 
 class _Reader:
-    """The parser. A block may be opened in one file and closed in another."""
+    """Parses innfeed.conf and the files that it includes into an `InnfeedConf`.
+
+    Included files are read as one stream of tokens, so a `{ }` block may be opened in one file and closed in another.
+    """
 
     def __init__(self, conf: InnfeedConf, directory: Path, load: Callable[[Path], str]) -> None:
         self._conf = conf

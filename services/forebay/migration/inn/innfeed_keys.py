@@ -7,7 +7,7 @@ from forebay.migration.inn.draft import PeerDraft
 from forebay.migration.inn.innfeed_conf import Setting
 
 Converter = Callable[[PeerDraft, Setting], None]
-"""Applies a setting to a draft. Raises `ValueError` if the value is invalid for the key."""
+"""A function that applies a setting to a draft. Raises `ValueError` if the value is invalid for the key."""
 
 MAX_CONNECTIONS = 100
 MIN_QUEUE_SIZE = 10
@@ -21,18 +21,21 @@ BOOLEANS = {"true": True, "yes": True, "on": True, "false": False, "no": False, 
 
 @dataclass(frozen=True)
 class KeyMapping:
-    """The translation of one key."""
+    """Describes how one key of innfeed.conf is converted to a Peerfeed setting."""
 
     description: str
-    """The target field, or the reason that there is none, as one line of Markdown."""
+    """One line of Markdown that names the Forebay field for this innfeed.conf key.
+
+    If there is no such field, the line says why.
+    """
     convert: Converter | None = None
-    """None if the key is not converted."""
+    """The function that converts the key, or None if it is not converted."""
     inherited: bool = True
     """Whether a peer takes the value from its group or the top level."""
 
 
 def parse_count(setting: Setting) -> int:
-    """Return the value as a non-negative integer. Raises `ValueError`."""
+    """Return the value of an innfeed.conf setting, which must be a non-negative integer. Raises `ValueError`."""
     if type(setting.value) is not int or setting.value < 0:
         raise ValueError(f"{setting.value!r} is not a non-negative integer")
     return setting.value
@@ -63,7 +66,10 @@ def _bool(path: str) -> Converter:
 
 
 def _seconds(path: str, unlimited: str = "") -> Converter:
-    """Return a converter for a duration. `unlimited`, if given, replaces a value of 0."""
+    """Return a function that copies an innfeed setting in seconds to the Peerfeed field `path`.
+
+    If `unlimited` is given, it is written in place of a value of 0.
+    """
 
     def convert(draft: PeerDraft, setting: Setting) -> None:
         seconds = parse_count(setting)
@@ -133,7 +139,11 @@ def _dns_expire(draft: PeerDraft, setting: Setting) -> None:
 
 
 def _bind(other: str) -> Converter:
-    """Return a converter for a bind address. The value `none` restricts connections to the family `other`."""
+    """Return a function that converts innfeed's `bindaddress` or `bindaddress6` setting to Peerfeed fields.
+
+    The value `none` disables that setting's IP version. The Peerfeed is then restricted to the opposite address family,
+    `other`.
+    """
 
     def convert(draft: PeerDraft, setting: Setting) -> None:
         address = setting.text.lower()
@@ -190,7 +200,10 @@ PEER_KEYS: Mapping[str, KeyMapping] = {
     "bindaddress6": KeyMapping("`network.bind`; `none` is `network.family: ipv4`, `any` the default", _bind("ipv4")),
     "force-ipv4": KeyMapping("`network.family: ipv4`", _force_ipv4),
 }
-"""Keys allowed in a peer, in a group or at the top level."""
+"""How to convert each innfeed.conf key that can be set per peer.
+
+These keys may appear in a peer, in a group or at the top level of the file.
+"""
 
 PROCESS_KEYS: Mapping[str, KeyMapping] = {
     "host-queue-highwater": KeyMapping("`queue.size` of every peer; below 10 becomes 10", _queue_size),
@@ -226,6 +239,6 @@ PROCESS_KEYS: Mapping[str, KeyMapping] = {
     "deliver-rcpt-to": KeyMapping(IMAP),
     "deliver-to-header": KeyMapping(IMAP),
 }
-"""Keys allowed only at the top level."""
+"""How to convert each innfeed.conf key that may appear only at the top level of the file."""
 
 KEYS = {**PEER_KEYS, **PROCESS_KEYS}

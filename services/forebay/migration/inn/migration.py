@@ -35,7 +35,10 @@ def kind_of(path: Path, text: str) -> str:
 
 
 def _check_kind(path: Path, conf: InnfeedConf) -> None:
-    """Raise `MigrationError` if another of INN's files was parsed as innfeed.conf."""
+    """Raise `MigrationError` if a file that was parsed as innfeed.conf is really another of INN's files.
+
+    This can happen with files that have the same syntax, such as incoming.conf.
+    """
     settings = [setting for scope in conf.scopes for setting in scope.settings.values()]
     foreign = next((setting.location for setting in settings if setting.key in _INCOMING_KEYS), None)
     if "incoming.conf" in path.name or (foreign and not any(setting.key == "ip-name" for setting in settings)):
@@ -51,7 +54,7 @@ def _check_kind(path: Path, conf: InnfeedConf) -> None:
 
 @dataclass(frozen=True)
 class Migration:
-    """The result of an import."""
+    """The manifests generated from INN's configuration files, with reports of the settings that were not converted."""
 
     service: list[Manifest]
     """The Outfeed and its Spill."""

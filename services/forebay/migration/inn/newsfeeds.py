@@ -1,4 +1,8 @@
-"""Parses newsfeeds(5), including continuation lines and variables, and finds the funnels that lead to innfeed."""
+"""Parses INN's newsfeeds(5) file, including continuation lines and variables.
+
+It also finds the entries whose articles are sent by innfeed. Such an entry is usually a funnel, which passes its
+articles to another entry that runs innfeed.
+"""
 
 import re
 import shlex
@@ -14,13 +18,16 @@ _VARIABLE = re.compile(r"([!@]?)\$([A-Za-z][A-Za-z0-9_]*)")
 _ASSIGNMENT = re.compile(r"\$([A-Za-z][A-Za-z0-9_]*)=(.*)")
 ME = "ME"
 MAX_FUNNEL_DEPTH = 10
-"""Maximum length of a chain of funnels."""
+"""Maximum number of funnel links to follow.
+
+A funnel is a newsfeeds entry that passes its articles on to another entry.
+"""
 MAX_ENTRY_CHARACTERS = 256 << 10
 MAX_EXPANDED_CHARACTERS = 16 << 20
 """Maximum total size of the text that variables are replaced with."""
 MAX_FLAGS = 100
 MAX_COMMAND_CHARACTERS = 4096
-"""Length of a channel's command that is searched for innfeed."""
+"""Number of leading characters of a channel's command that are searched for innfeed."""
 _LOGICAL_LINE = re.compile(r"(?>(?:[^\\\n]++|\\(?:\n\s*+)?)*)\n?")
 _CONTINUATION = re.compile(r"\\\n\s*+")
 _SECONDS = re.compile(r"--delay(?:=|\s+)([0-9]{1,18})|-d\s*([0-9]{1,18})")
@@ -28,7 +35,10 @@ _SECONDS = re.compile(r"--delay(?:=|\s+)([0-9]{1,18})|-d\s*([0-9]{1,18})")
 
 @dataclass(frozen=True)
 class Entry:
-    """One feed entry, or the ME entry."""
+    """One entry of INN's newsfeeds file.
+
+    It describes the feed to one site, unless it is the special entry `ME`, which has settings for the local server.
+    """
 
     name: str
     location: SourceLocation
@@ -38,7 +48,10 @@ class Entry:
     flags: tuple[str, ...]
     parameter: str
     padded: bool = False
-    """Whether a pattern, distribution or exclusion has blanks around it, which innd takes as part of it."""
+    """Whether any pattern, distribution or excluded site in this newsfeeds entry has spaces around it.
+
+    INN's innd does not strip such spaces, but treats them as part of the value.
+    """
 
     @property
     def kind(self) -> str:
@@ -52,17 +65,17 @@ class Newsfeeds:
 
     me: Entry | None = None
     entries: list[Entry] = field(default_factory=list)
-    """All entries except ME, in file order."""
+    """The entries of the newsfeeds file in order, except the special entry `ME` for the local server."""
     notes: list[Note] = field(default_factory=list)
 
 
 class Funnel(NamedTuple):
-    """A channel that runs innfeed, directly or through a wrapper."""
+    """The options with which an entry of INN's newsfeeds file runs innfeed, directly or through a wrapper program."""
 
     names_are_hosts: bool
-    """Whether a site that is missing from innfeed.conf is dialed by its name (`innfeed -y`)."""
+    """Whether innfeed runs with `-y`, and so uses a site's name as its host name if innfeed.conf lacks the site."""
     delay: int = 0
-    """Seconds by which `delayer` holds articles back."""
+    """Seconds by which INN's `delayer` program delays each article before it passes the article to innfeed."""
 
 
 def read_newsfeeds(file: str, text: str) -> Newsfeeds:
@@ -112,7 +125,11 @@ def _logical_lines(file: str, text: str) -> Iterator[tuple[SourceLocation, str]]
 
 
 class _Variables:
-    """The variables defined so far. Each may double the size of the previous one, hence the limit."""
+    """The variables that a newsfeeds file has defined so far, and their substitution into later lines.
+
+    The total size of the substituted text is limited. Otherwise it could grow exponentially, because a variable can
+    refer to an earlier one twice.
+    """
 
     def __init__(self) -> None:
         self._values: dict[str, str] = {}
@@ -166,7 +183,10 @@ def _items(text: str) -> tuple[str, ...]:
 
 
 def innfeed_funnel(entry: Entry) -> Funnel | None:
-    """Return how an entry runs innfeed, or None if it does not."""
+    """Return the options with which a newsfeeds entry runs the innfeed program.
+
+    Return None if the entry does not run innfeed.
+    """
     if entry.kind not in "cx":
         return None
     command = entry.parameter[:MAX_COMMAND_CHARACTERS]
@@ -193,7 +213,11 @@ def _parse_command(words: Sequence[str]) -> Funnel | None:
 
 
 def resolve_funnel(entry: Entry, entries: Mapping[str, Entry]) -> Entry | None:
-    """Follow funnels to the final entry, or return None. `entries` is keyed by lower-case name."""
+    """Return the newsfeeds entry that finally receives the articles of `entry`.
+
+    A funnel entry (flag `Tm`) passes its articles to another entry, which may be a funnel too. Returns None if an entry
+    in this chain is missing, or if the chain is too long. `entries` is keyed by lower-case name.
+    """
     found: Entry | None = entry
     for _ in range(MAX_FUNNEL_DEPTH):
         if found is None or found.kind != "m":

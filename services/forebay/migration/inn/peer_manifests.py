@@ -1,4 +1,7 @@
-"""Builds valid Peerfeed manifests from peers parsed from INN's files, noting every field that has to be removed."""
+"""Builds valid Peerfeed manifests from the peers in INN's configuration files.
+
+Fields that fail validation are removed, and each removal is reported to the user.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -17,7 +20,7 @@ from forebay.outfeed.sending.handshake import argument_problem
 Manifest = dict[str, Any]
 
 REQUIRED_FIELDS = frozenset({"hosts", "outfeedRef"})
-"""Fields without which a peer is skipped."""
+"""The Peerfeed fields that must be valid. If one of them is not, the import skips the whole peer."""
 PASSWORD = "password"  # noqa: S105 - the name of a key
 
 
@@ -26,12 +29,15 @@ class PeerManifest(NamedTuple):
 
     manifest: Manifest
     secret: Manifest | None
-    """The Secret that it refers to, if any."""
+    """The Secret that the Peerfeed refers to, if any."""
     notes: list[Note]
 
 
 def peer_manifests(drafts: Iterable[PeerDraft], outfeed: str) -> Iterator[PeerManifest]:
-    """Convert drafts to Peerfeeds. A draft that cannot be converted yields an empty manifest and its notes."""
+    """Yield a validated Peerfeed manifest, with a unique name, for each peer that was read from INN's files.
+
+    If a peer cannot be converted, its manifest is empty, and its `notes` say why.
+    """
     taken: set[str] = set()
     numbers: Counter[str] = Counter()
     for draft in drafts:
@@ -79,7 +85,10 @@ def _login(draft: PeerDraft, name: str) -> Manifest | None:
 
 
 def _valid_manifest(draft: PeerDraft, name: str, outfeed: str) -> Manifest:
-    """Return the manifest without its invalid fields, or an empty one if a required field is invalid."""
+    """Build a peer's Peerfeed manifest, removing each field that fails validation.
+
+    Returns an empty dict if a required field is invalid.
+    """
     spec = {"outfeedRef": {"name": outfeed}, **draft.spec}
     while found := _violations(name, outfeed, spec):
         for violation in found:
@@ -105,7 +114,10 @@ def _violations(name: str, outfeed: str, spec: Manifest) -> list[Violation]:
 
 
 def _pattern_violations(path: Path, patterns: Iterable[str]) -> Iterator[Violation]:
-    """Yield the errors that only the service would find, such as an empty range in a set."""
+    """Yield a violation for each newsgroup pattern that does not compile, such as one with an empty `[]` range.
+
+    The manifest's schema does not check this, so otherwise only the running service would find the error.
+    """
     for at, pattern in enumerate(patterns):
         try:
             compile_wildmat(pattern)
@@ -114,12 +126,20 @@ def _pattern_violations(path: Path, patterns: Iterable[str]) -> Iterator[Violati
 
 
 def _in_order(path: Path) -> list[tuple[bool, str | int]]:
-    """Return a sort key that orders list indexes numerically, so that later items can be removed first."""
+    """Return a sort key for the path of a field, in which list indexes are compared as numbers.
+
+    The caller removes fields in reverse order, so that removing a list item does not shift the items still to be
+    removed.
+    """
     return [(isinstance(part, int), part) for part in path]
 
 
 def _remove(spec: Manifest, path: Path) -> None:
-    """Remove a field or item. If it is absent, remove the top-level field, to which the failed rule applies."""
+    """Remove the invalid field or list item at `path` from a Peerfeed's spec.
+
+    If nothing exists at `path`, the validation error concerns the enclosing top-level field, so that whole field is
+    removed.
+    """
     try:
         holder: Any = spec
         for part in path[:-1]:

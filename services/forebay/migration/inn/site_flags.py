@@ -8,27 +8,36 @@ from forebay.migration.inn.draft import PeerDraft, SourceLocation
 from forebay.migration.inn.newsfeeds import Entry
 
 Converter = Callable[[PeerDraft, SourceLocation, str], None]
-"""Applies a flag's argument to a draft. Raises `ValueError` if it cannot be converted."""
+"""A function that applies a flag's argument to a draft. Raises `ValueError` if it cannot be converted."""
 
 _HASHFEED = re.compile(r"(@?)([0-9]+)(?:-([0-9]+))?/([0-9]+)(?:_([0-9]+))?")
 TERMINATOR_BYTES = 3
-"""The final dot and CRLF, which innd leaves out of an article's size."""
+"""Size in bytes of the final dot and CRLF, which innd leaves out of an article's size."""
 
 
 @dataclass(frozen=True)
 class FlagMapping:
-    """The translation of one flag."""
+    """Describes how one flag of INN's newsfeeds file is converted to a Peerfeed setting."""
 
     description: str
-    """The target field, or the reason that there is none, as one line of Markdown."""
+    """One line of Markdown that names the Peerfeed field for this newsfeeds flag.
+
+    If there is no such field, the line says why.
+    """
     convert: Converter | None = None
-    """None if there is nothing to convert."""
+    """The function that converts the flag, or None if there is nothing to convert."""
     selects_articles: bool = False
-    """Whether the flag selects articles, so that the peer must be paused if it cannot be converted."""
+    """Whether this newsfeeds flag decides which articles the peer receives.
+
+    If such a flag cannot be converted, the Peerfeed must be paused, so that it is not sent the wrong articles.
+    """
 
 
 def _limit(path: str, default: int, more: int = 0) -> Converter:
-    """Return a converter for a limit that innd reads as `default` without a number, and as no limit if it is 0."""
+    """Return a function that converts a numeric newsfeeds flag to the Peerfeed field `path`.
+
+    As in innd, a flag without a number means `default`, and 0 means no limit. `more` is added to the limit.
+    """
 
     def convert(draft: PeerDraft, location: SourceLocation, text: str) -> None:
         if text and not text.isdecimal():
@@ -77,16 +86,20 @@ def _hashfeed(draft: PeerDraft, location: SourceLocation, text: str) -> None:
 
 
 def _kind(item: str) -> Converter:
-    """Return a converter that adds an item to `articleTypes`, replacing any earlier item for the same type."""
+    """Return a function that converts a newsfeeds flag by adding `item` to a Peerfeed's `articleTypes`.
+
+    `item` is a type such as `control`, or an exclusion such as `!control`. It replaces any earlier entry for the same
+    type.
+    """
 
     def convert(draft: PeerDraft, location: SourceLocation, text: str) -> None:
         kind = item.removeprefix("!")
-        listed = [each for each in draft.spec.get("articleTypes", ()) if each.removeprefix("!") != kind]
-        wanted = [each for each in (*listed, item) if not each.startswith("!")]
+        listed = [old for old in draft.spec.get("articleTypes", ()) if old.removeprefix("!") != kind]
+        wanted = [entry for entry in (*listed, item) if not entry.startswith("!")]
         if len(wanted) > 1:
             raise ValueError(f"cannot require articles to be both {' and '.join(wanted)}")
         # The last match decides, so exclusions go last.
-        draft.put("articleTypes", wanted + [each for each in (*listed, item) if each.startswith("!")])
+        draft.put("articleTypes", wanted + [entry for entry in (*listed, item) if entry.startswith("!")])
 
     return convert
 
@@ -150,13 +163,16 @@ FLAGS: Mapping[str, FlagMapping] = {
     "U": FlagMapping("`maxFollowups`; 1 if no number is given", _limit("maxFollowups", 1), selects_articles=True),
     "W": FlagMapping(INND_DELIVERY),
 }
-"""Flags by letter; A flags by both letters."""
+"""The translation of each newsfeeds flag, by its letter, or by both letters for the `A` flags."""
 SILENT = frozenset({"Aj", "Ap", "T", "W"})
 """Flags that are ignored without a note."""
 
 
 def convert_flags(draft: PeerDraft, entry: Entry) -> None:
-    """Apply an entry's flags to a draft, adding a note for each that cannot be converted."""
+    """Convert the flags of a newsfeeds entry to settings of the Peerfeed being built.
+
+    A flag that cannot be converted produces a note for the user.
+    """
     for flag in entry.flags:
         if flag.startswith("A"):
             for check in flag[1:]:

@@ -4,7 +4,11 @@ import re
 from functools import lru_cache
 
 MAX_LENGTH = 240
-"""Leaves room within Kubernetes' 253 characters for a number and for the suffix of the peer's Secret."""
+"""Maximum length of a Peerfeed name that is derived from an INN site name.
+
+It is below Kubernetes' limit of 253 characters, to leave room for two suffixes: a number that makes the name unique,
+and the suffix of the peer's Secret.
+"""
 
 
 @lru_cache(4096)

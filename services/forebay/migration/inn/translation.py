@@ -1,4 +1,7 @@
-"""Combines parsed innfeed.conf and newsfeeds files into Peerfeed settings that are not yet validated."""
+"""Translates INN's parsed innfeed.conf and newsfeeds files into the settings of one Peerfeed for each peer.
+
+The settings are validated later, when the manifests are built.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
@@ -21,16 +24,19 @@ NO_ACTIVE_FILE = (
 MAX_PEERS = 2040
 """The number of peers that one outfeed can have."""
 _UNLISTED = "!"
-"""Not a valid name; stands for every distribution that is not listed."""
+"""A dict key that means "any Usenet distribution that the newsfeeds entry does not list".
+
+It cannot collide with a real distribution, because "!" is not a valid name.
+"""
 
 
 @dataclass
 class Translation:
-    """The drafts and notes produced from INN's files."""
+    """The result of translating INN's files: unvalidated settings for each Peerfeed, and general warnings."""
 
     drafts: list[PeerDraft] = field(default_factory=list)
     notes: list[Note] = field(default_factory=list)
-    """Notes that do not belong to a draft."""
+    """Warnings about unconverted INN settings that are not attached to any of the translated peers."""
 
 
 class Translator:
@@ -45,7 +51,7 @@ class Translator:
         self._funnels = {entry.location: innfeed_funnel(entry) for entry in entries}
         self._peers = {name.lower(): peer for name, peer in reversed(conf.peers.items())} if conf else {}
         self._fed: set[str] = set()
-        """Names of the innfeed.conf peers that a newsfeeds entry feeds."""
+        """Names of the peers in innfeed.conf that receive articles from some entry of the newsfeeds file."""
         self._translation = Translation()
 
     def translate(self) -> Translation:
@@ -107,7 +113,11 @@ class Translator:
         return (self._conf.peers.get(entry.name) if self._conf else None) or self._peers.get(entry.name.lower())
 
     def _convert_subscription(self, draft: PeerDraft, entry: Entry) -> bool:
-        """Convert patterns, distributions and exclusions. Return False if the entry matches no group."""
+        """Convert the part of a newsfeeds entry that selects articles to Peerfeed settings.
+
+        That part has newsgroup patterns, distributions and excluded sites. Return False if the entry matches no
+        newsgroup.
+        """
         me = self._feeds.me if self._feeds else None
         # innd reads the file in order, so the patterns of ME do not reach the entries above it.
         patterns = [*(me.patterns if me and me.location < entry.location else ()), *entry.patterns]
@@ -128,7 +138,11 @@ class Translator:
         return True
 
     def _translate_unfed_peer(self, peer: Scope) -> None:
-        """Handle an innfeed.conf peer that may have no newsfeeds entry."""
+        """Handle an innfeed.conf peer to which no newsfeeds entry sends articles.
+
+        If no newsfeeds file was given, the peer becomes a paused Peerfeed. Otherwise it is skipped, with a note for the
+        user. This does nothing for a peer that a newsfeeds entry feeds.
+        """
         if peer.name in self._fed:
             return
         if self._feeds:
@@ -152,7 +166,11 @@ def _convert_groups(draft: PeerDraft, groups: list[str]) -> None:
 
 
 def _convert_distributions(draft: PeerDraft, of_me: Sequence[str], own: Sequence[str]) -> None:
-    """Set the distributions that pass both ME's list and the entry's."""
+    """Set a Peerfeed's `distributions` to the Usenet distributions that two lists in newsfeeds both accept.
+
+    `of_me` is the list of the special entry `ME`, which applies to all sites. `own` is the list of the peer's own
+    entry.
+    """
     first, second = _verdicts(of_me), _verdicts(own)
     verdicts = {
         word: (first.get(word, first[_UNLISTED]), second.get(word, second[_UNLISTED])) for word in first | second
@@ -170,7 +188,11 @@ def _convert_distributions(draft: PeerDraft, of_me: Sequence[str], own: Sequence
 
 
 def _verdicts(distributions: Sequence[str]) -> dict[str, bool]:
-    """Return whether a list accepts each distribution that it names, and `_UNLISTED`, as in newsfeeds(5)."""
+    """Interpret a newsfeeds(5) list of Usenet distributions, and return whether it accepts each name in it.
+
+    For example, `!local` maps `local` to False. The extra key `_UNLISTED` says whether the list accepts the
+    distributions that it does not mention.
+    """
     verdicts: dict[str, bool] = {}
     for listed in distributions:
         verdicts.setdefault(listed.removeprefix("!").lower(), not listed.startswith("!"))
@@ -193,7 +215,10 @@ def convert_settings(draft: PeerDraft, scope: Scope) -> None:
 
 
 def conf_notes(conf: InnfeedConf) -> Iterator[Note]:
-    """Yield a note for the first occurrence of each key that is not converted."""
+    """Yield a note for the user about each innfeed.conf key that the import does not convert.
+
+    A key that occurs several times is reported once.
+    """
     reported: set[str] = set()
     for scope in conf.scopes:
         for setting in scope.settings.values():

@@ -14,7 +14,7 @@ FIELDS = {"read": ("subscribe",), "write": ("publish",), "readwrite": ("publish"
 
 
 class Entry(NamedTuple):
-    """A filter in one field of a rule."""
+    """A topic filter, and the rule field that it goes into: `publish`, `subscribe` or `deny`."""
 
     field: str
     filter: str
@@ -39,16 +39,20 @@ class Acl:
                 raise InputError(f"{line.file}:{line.line} is invalid", "Expected user, topic or pattern, and a value.")
 
     def device_rules(self) -> list[dict[str, Any]]:
-        """Return the rules for clients with a name. Names whose topics differ only in that name share a rule."""
+        """Convert the Mosquitto ACL file to the Store's MQTT access rules for clients that have a user name.
+
+        Several users share one rule if their topics are the same apart from the user name, such as `devices/alice` for
+        alice and `devices/bob` for bob.
+        """
         groups = defaultdict(list)
         for name, entries in self._users.items():
-            groups[tuple(_generalized(each, name) for each in entries)].append(name)
+            groups[tuple(_generalized(entry, name) for entry in entries)].append(name)
         named = (rule for entries, names in groups.items() for rule in _rules(entries, names))
         return [*_rules(self._patterns), *named] or [{}]
 
     def anonymous_rules(self, user: str) -> list[dict[str, Any]]:
-        """Return the rules for the user that stands for clients without a name."""
-        patterns = [each for each in self._patterns if USERNAME not in each.filter]
+        """Return the MQTT access rules for `user`, the account that represents clients without a user name."""
+        patterns = [entry for entry in self._patterns if USERNAME not in entry.filter]
         return [*_rules(patterns), *_rules(self._anonymous, [user])] or [{}]
 
 

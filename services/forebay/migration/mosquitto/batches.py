@@ -1,6 +1,7 @@
-"""Turns the content of mosquitto.db into the requests that load it. No I/O.
+"""Converts the content of mosquitto.db into the requests that load it into a Store. No I/O.
 
-The same file always gives the same requests, by which the Store recognizes one that a crash has interrupted.
+The same file always gives the same requests. The Store can therefore recognize a request that is sent again after a
+crash.
 """
 
 from collections import defaultdict
@@ -17,11 +18,15 @@ BATCH_BYTES = 256 << 10
 MIN_RECIPIENTS = 32
 MAX_RECIPIENTS = 10_000
 RECIPIENT_BYTES = 64
-"""A stored message names its recipients, and counts in full towards the limit of each."""
+"""Assumed number of bytes that one recipient adds to a stored MQTT message.
+
+A stored message lists all sessions that are to receive it, and its full size counts toward the byte limit of each of
+those sessions. This estimate is used to keep the list small relative to the payload.
+"""
 
 
 def in_batches(entries: Iterable[Entry]) -> Iterator[list[Entry]]:
-    """Group entries. A large one gets a batch of its own."""
+    """Group entries into batches of limited count and size. A large entry gets a batch of its own."""
     batch: list[Entry] = []
     total = 0
     for entry in entries:
@@ -37,19 +42,22 @@ def in_batches(entries: Iterable[Entry]) -> Iterator[list[Entry]]:
 
 
 def session_entry(session: Session) -> pb.LoadedSession:
-    """Return a session with its subscriptions."""
+    """Convert a Mosquitto session, with its subscriptions, to an entry of a load request."""
     return pb.LoadedSession(
         client_id=session.client_id,
         user=session.username,
         expiry_seconds=session.expiry,
         ends_ms=session.ends * 1000,
-        subscriptions=(pb.LoadedSubscription(**each._asdict()) for each in session.subscriptions.values()),
+        subscriptions=(pb.LoadedSubscription(**sub._asdict()) for sub in session.subscriptions.values()),
         uncompleted=session.uncompleted,
     )
 
 
 def message_entry(message: Message) -> pb.LoadedMessage:
-    """Return a message without recipients, which is a retained one."""
+    """Convert a Mosquitto message to an entry of the request that loads it into a Store.
+
+    The entry has no recipients. A retained message is loaded like this, and for a queued message the caller adds them.
+    """
     return pb.LoadedMessage(
         id=message.id,
         topic=message.topic,
@@ -64,7 +72,11 @@ def message_entry(message: Message) -> pb.LoadedMessage:
 
 
 def queued_entries(sessions: Iterable[Session]) -> Iterator[pb.LoadedMessage]:
-    """Yield the messages that sessions wait for, oldest first. A broadcast is not repeated for each of them."""
+    """Yield the messages queued for Mosquitto's sessions, oldest first, as entries to load into a Store.
+
+    A message that is queued for many sessions is not copied for each session. Instead, one entry lists several sessions
+    as its recipients.
+    """
     waiting: dict[int, list[Session]] = defaultdict(list)
     for session in sessions:
         for number in session.queued:
@@ -74,7 +86,7 @@ def queued_entries(sessions: Iterable[Session]) -> Iterator[pb.LoadedMessage]:
         step = min(max(len(message.payload) // RECIPIENT_BYTES, MIN_RECIPIENTS), MAX_RECIPIENTS)
         for start in range(0, len(recipients), step):
             entry = message_entry(message)
-            entry.recipients.extend(_recipient(each, each.queued[number]) for each in recipients[start : start + step])
+            entry.recipients.extend(_recipient(one, one.queued[number]) for one in recipients[start : start + step])
             yield entry
 
 
@@ -90,7 +102,7 @@ def _recipient(session: Session, queued: Queued) -> pb.MqttRecipient:
 
 
 def unreleased_entries(sessions: Sequence[Session]) -> Iterator[pb.LoadedMessage]:
-    """Yield the messages that Mosquitto has acknowledged, but not passed on."""
+    """Yield the QoS 2 messages that Mosquitto has received but not forwarded, because it still awaits PUBREL."""
     for session in sessions:
         for packet_id, message in session.unreleased.items():
             entry = message_entry(message)

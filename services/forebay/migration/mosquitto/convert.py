@@ -16,13 +16,19 @@ from forebay.util.command_errors import InputError
 Manifest = dict[str, Any]
 
 SECRET_BYTES = 200_000
-"""`kubectl apply` copies a Secret into an annotation, which holds 256 KiB."""
+"""Approximate maximum number of bytes to put into one generated Secret.
+
+`kubectl apply` copies the whole Secret into an annotation, and annotations are limited to 256 KiB.
+"""
 ANONYMOUS = "anonymous"
 ALL_TOPICS = {"configure": "^amq[.]share[.]", "write": "^amq[.]topic$", "read": "^amq[.](topic$|share[.])"}
 
 
 class MosquittoImport:
-    """The result of an import. The constructor raises `InputError` or `OSError`."""
+    """Converts Mosquitto's configuration files to the manifests of a Store, its users and their Secrets.
+
+    The constructor does the conversion, and raises `InputError` or `OSError`.
+    """
 
     def __init__(self, sources: Mapping[Path, str], name: str, read: Callable[[Path], str]) -> None:
         self.users: list[Manifest] = []
@@ -52,10 +58,10 @@ class MosquittoImport:
     def _store_spec(self) -> Manifest:
         self._add_devices()
         mqtt: Manifest = {"dropRefusedMessages": True} | self._add_anonymous()
-        if named := [kind for kind, each in self._listeners.items() if each.flag("use_username_as_clientid")]:
+        if named := [kind for kind, one in self._listeners.items() if one.flag("use_username_as_clientid")]:
             mqtt["usernameAsClientIdListeners"] = named
         return {
-            "listeners": {kind: self._listener(kind, each) for kind, each in self._listeners.items()},
+            "listeners": {kind: self._listener(kind, listener) for kind, listener in self._listeners.items()},
             "mqtt": mqtt | session_limits(self._settings, self.notes),
             **store_limits(self._settings, self._listeners.values(), self.notes),
         }
@@ -79,7 +85,11 @@ class MosquittoImport:
         return spec
 
     def _note_origin_rules(self) -> None:
-        """Name the web pages that Mosquitto serves, and a Store does not."""
+        """Warn about each WebSocket listener on which the Store will be stricter about origins than Mosquitto was.
+
+        A Store does not let a web page from another host log in with a certificate or as a loopback-only user, unless
+        `allowedOrigins` lists that host.
+        """
         has_local_user = any(user["spec"].get("loopbackOnly") for user in self.users)
         for kind, listener in self._listeners.items():
             if (
@@ -95,10 +105,10 @@ class MosquittoImport:
     def _add_devices(self) -> None:
         listeners = list(filter(has_logins, self._listeners.values()))
         devices: Manifest = {}
-        if listener := next((each for each in listeners if not each.identifies_by_certificate), None):
+        if listener := next((one for one in listeners if not one.identifies_by_certificate), None):
             secrets = self._add_passwords(listener.settings["password_file"])
-            devices["passwordsFrom"] = [{"secretRef": {"name": each, "key": "passwords"}} for each in secrets]
-        if listener := next((each for each in listeners if each.identifies_by_certificate), None):
+            devices["passwordsFrom"] = [{"secretRef": {"name": name, "key": "passwords"}} for name in secrets]
+        if listener := next((one for one in listeners if one.identifies_by_certificate), None):
             secret = self._add_pem_secret("devices-ca", {"ca.crt": listener.settings["cafile"]})
             devices["caFrom"] = {"secretRef": {"name": secret, "key": "ca.crt"}}
         if not devices:
@@ -106,17 +116,20 @@ class MosquittoImport:
         acl = self._acl(listeners[0])
         self._add_user("devices", {"devices": devices} | _locality(listeners), acl.device_rules() if acl else None)
         source = ", from loopback addresses" if _locality(listeners) else ""
-        for each in self._listeners.values():
-            for login in _new_logins(each, devices):
-                self.notes.append(each.start.note(f"the {login} of other listeners also log in here{source}"))
+        for other in self._listeners.values():
+            for login in _new_logins(other, devices):
+                self.notes.append(other.start.note(f"the {login} of other listeners also log in here{source}"))
 
     def _add_anonymous(self) -> Manifest:
-        """Add the user for clients without credentials, and return its fields of `spec.mqtt`."""
-        listeners = {kind: each for kind, each in self._listeners.items() if each.allows_anonymous}
+        """Add the StoreUser that represents anonymous MQTT clients, if any Mosquitto listener allows them.
+
+        Returns the fields to set in the Store's `spec.mqtt` to admit those clients.
+        """
+        listeners = {kind: listener for kind, listener in self._listeners.items() if listener.allows_anonymous}
         if not (first := next(iter(listeners.values()), None)):
             return {}
-        for kind, each in list(listeners.items()):
-            if each.value("acl_file") != first.value("acl_file"):
+        for kind, listener in list(listeners.items()):
+            if listener.value("acl_file") != first.value("acl_file"):
                 reason = f"anonymous clients are refused here, because port {first.port} gives them other topics"
                 self.notes.append(listeners.pop(kind).start.note(reason))
         acl = self._acl(first)
@@ -131,12 +144,12 @@ class MosquittoImport:
                 self.notes.append(setting.note("a name without a password gets only the topics of anonymous clients"))
         else:
             reason = "a name that is in no password file is refused here too, since another listener checks names"
-            unchecked = (each.start for each in listeners.values() if not has_logins(each))
-            self.notes += (each._replace(name="allow_anonymous").note(reason) for each in unchecked)
+            unchecked = (other.start for other in listeners.values() if not has_logins(other))
+            self.notes += (start._replace(name="allow_anonymous").note(reason) for start in unchecked)
         return fields
 
     def _acl(self, listener: Listener) -> Acl | None:
-        """Return the restrictions of a listener's clients, if it has any."""
+        """Return the topic access rules for a listener's clients, or None if they are unrestricted."""
         if setting := listener.settings.get("acl_file"):
             path = self._files.require(setting)
             return Acl(settings_of(path, self._files.read(path)), self.notes)
@@ -151,7 +164,10 @@ class MosquittoImport:
         self.users.append(_manifest("StoreUser", f"{self._name}-{username}", spec))
 
     def _add_passwords(self, setting: Setting) -> list[str]:
-        """Divide a password file among Secrets, and return their names."""
+        """Copy the entries of Mosquitto's password file into Secrets, and return the names of those Secrets.
+
+        A large file is split across several Secrets.
+        """
         parts: list[list[str]] = [[]]
         if path := self._files.find(setting):
             hashes, problems = parse_password_file(self._files.read(path))
@@ -185,12 +201,18 @@ class MosquittoImport:
 
 
 def _locality(listeners: Iterable[Listener]) -> Manifest:
-    """Return the field that keeps a user local, if all of its listeners were."""
+    """Return the `loopbackOnly` field for a user's spec if all given listeners are local.
+
+    Otherwise return an empty dict.
+    """
     return {"loopbackOnly": True} if all(map(is_local, listeners)) else {}
 
 
 def _new_logins(listener: Listener, devices: Manifest) -> Iterator[str]:
-    """Yield the credentials that a listener did not accept in Mosquitto."""
+    """Yield the login methods that a listener will accept in the Store, but did not accept in Mosquitto.
+
+    The possible values are `passwords` and `certificates`. `devices` has the converted login settings for MQTT devices.
+    """
     if "passwordsFrom" in devices and (listener.identifies_by_certificate or not has_logins(listener)):
         yield "passwords"
     if "caFrom" in devices and "certfile" in listener.settings and not listener.identifies_by_certificate:

@@ -1,4 +1,4 @@
-"""Accounts for everything in mosquitto.db."""
+"""Counts what a migration has done with each item in mosquitto.db."""
 
 from collections import Counter
 from dataclasses import dataclass, field
@@ -14,23 +14,35 @@ MAX_REASONS = 20
 
 @dataclass
 class StateCounts(QueueCounts):
-    """The account of one kind of state: `in_file == moved + moved_before + superseded + expired + left`."""
+    """Counts what a migration did with one kind of item in mosquitto.db, such as sessions.
+
+    The counts satisfy `in_file == moved + moved_before + superseded + expired + left`.
+    """
 
     moved_before: int = 0
     superseded: int = 0
     expired: int = 0
     reasons: Counter[str] = field(default_factory=Counter)
-    """The first causes for which items are left, with their numbers."""
+    """Counts of the mosquitto.db items (such as sessions) that were not moved, by reason.
+
+    At most `MAX_REASONS` different reasons are recorded.
+    """
     undeliverable: Counter[str] = field(default_factory=Counter)
-    """Likewise, the causes for which moved items will not reach their clients."""
+    """Counts, by reason, the items that were loaded into the Store but will not be delivered to their clients.
+
+    Only the first `MAX_REASONS` different reasons are listed.
+    """
 
     @property
     def in_file(self) -> int:
-        """The same as `before`, since the file does not change."""
+        """Number of items of this kind in mosquitto.db.
+
+        This is the same as the count taken before the migration, because the file does not change.
+        """
         return self.before
 
     def add(self, outcome: pb.LoadOutcome, reason: str, count: int = 1) -> None:
-        """Count items."""
+        """Update the counts with the outcome that the Store has reported for `count` items from mosquitto.db."""
         if outcome == pb.LOAD_OUTCOME_LOADED:
             self.moved += count
             if reason:
@@ -57,7 +69,7 @@ def _note(reasons: Counter[str], reason: str, count: int) -> None:
 
 
 class Account(NamedTuple):
-    """The counts of each kind."""
+    """The counts of a Mosquitto migration, kept separately for sessions, retained messages and so on."""
 
     retained: StateCounts
     sessions: StateCounts
@@ -67,13 +79,13 @@ class Account(NamedTuple):
 
     @classmethod
     def of(cls, database: Database) -> "Account":
-        """Return the counts before anything is loaded."""
+        """Return the initial counts of a migration, in which everything in mosquitto.db is still to be moved."""
         sessions = database.sessions
         totals = {
             "retained messages": len(database.retained),
             "sessions": len(sessions),
-            "subscriptions": sum(len(each.subscriptions) for each in sessions),
-            "queued messages": sum(len(each.queued) for each in sessions),
-            "unreleased messages": sum(len(each.unreleased) for each in sessions),
+            "subscriptions": sum(len(session.subscriptions) for session in sessions),
+            "queued messages": sum(len(session.queued) for session in sessions),
+            "unreleased messages": sum(len(session.unreleased) for session in sessions),
         }
         return cls(*(StateCounts(kind, before=count, left=count) for kind, count in totals.items()))

@@ -1,4 +1,7 @@
-"""Recognizes Mosquitto's files, splits them into settings, and finds the files that those name."""
+"""Recognizes Mosquitto's configuration files, and parses their lines into settings.
+
+It also locates the other files that those settings refer to, such as password and ACL files.
+"""
 
 import re
 from collections.abc import Callable, Iterator, Mapping
@@ -8,7 +11,7 @@ from typing import NamedTuple
 from forebay.util.command_errors import InputError
 
 Notes = list[tuple[str, str, str]]
-"""The place, the setting and the reason of everything that was not converted exactly."""
+"""A list of (place, setting, reason) for everything that was not converted exactly."""
 
 _FLAGS = re.MULTILINE | re.IGNORECASE
 _CONFIGURATION = re.compile(
@@ -28,7 +31,7 @@ def is_configuration(path: Path, text: str) -> bool:
 
 
 def is_mosquitto_file(path: Path, text: str) -> bool:
-    """Like `is_configuration`, but also for password, ACL and certificate files."""
+    """Return whether a file is one of Mosquitto's configuration, password, ACL or certificate files."""
     return is_configuration(path, text) or bool(_COMPANION.search(text))
 
 
@@ -37,7 +40,7 @@ class Setting(NamedTuple):
 
     file: Path
     line: int
-    """0 for a default."""
+    """The line number, or 0 for a default that no line states."""
     name: str
     value: str
 
@@ -47,11 +50,14 @@ class Setting(NamedTuple):
         return next(iter(self.value.lower().split()), "")
 
     def note(self, reason: str) -> tuple[str, str, str]:
-        """Return an entry of `Notes`. It omits the value, which may be a password."""
+        """Return a (place, name, reason) note which says that this setting was not converted exactly.
+
+        The note omits the value, which may be a password.
+        """
         return f"{self.file}:{self.line or 'default'}", self.name, reason
 
     def invalid(self, expected: str) -> InputError:
-        """Return the error for its value."""
+        """Return the error to raise for an invalid value of this setting."""
         return InputError(f"{self.file}:{self.line}: invalid {self.name} {self.value!r:.200}", f"Expected {expected}.")
 
     def flag(self) -> bool:
@@ -61,7 +67,7 @@ class Setting(NamedTuple):
         return self.word in ("true", "1")
 
     def number(self) -> int:
-        """Return an integer value. Raises `InputError`."""
+        """Return the setting's value as an integer. Raises `InputError` if it is not a whole number."""
         if not re.fullmatch(r"-?[0-9]{1,18}", self.word):
             raise self.invalid("a whole number")
         return int(self.word)
@@ -78,7 +84,11 @@ def settings_of(path: Path, text: str) -> Iterator[Setting]:
 
 
 class Files:
-    """Finds files among the arguments, at their stated paths, or in a copy of the configuration's directory."""
+    """Locates and reads the files that Mosquitto's configuration refers to, such as password and ACL files.
+
+    The configuration may have been copied from another machine. A file is therefore looked for in three places: among
+    the files given on the command line, at its configured path, and below the directory of the configuration file.
+    """
 
     def __init__(self, given: Mapping[Path, str], home: Path, read: Callable[[Path], str], notes: Notes) -> None:
         self.used: set[Path] = set()
@@ -89,12 +99,16 @@ class Files:
         self._notes = notes
 
     def find(self, setting: Setting, exists: Callable[[Path], bool] = Path.is_file) -> Path | None:
-        """Return the path that a setting stands for."""
+        """Return the path of the file that a Mosquitto setting refers to, or None if it cannot be found.
+
+        The file may be found in another place than the setting says, such as next to the configuration file. A message
+        for the user then records which file was used.
+        """
         text = re.split(r"\s#", setting.value)[0].strip().strip('"')
         written = PureWindowsPath(text)  # It accepts both kinds of slashes.
         parts = written.parts[bool(written.anchor) :]
         stated = self._home / text
-        given = [each for each in self._given if each.name == written.name]
+        given = [path for path in self._given if path.name == written.name]
         copies = (self._home.joinpath(*parts[start:]) for start in range(len(parts)))
         candidates: list[Path] = [*(given if len(given) == 1 else []), stated, *copies]
         for path in candidates if parts else []:
@@ -109,7 +123,7 @@ class Files:
         return None
 
     def require(self, setting: Setting, exists: Callable[[Path], bool] = Path.is_file) -> Path:
-        """Like `find`, but raise `InputError` if it is missing."""
+        """Return the existing path that a setting names. Raises `InputError` if there is none."""
         if path := self.find(setting, exists):
             return path
         problem = f"{setting.file}:{setting.line}: the {setting.name} {setting.value!r:.200} was not found"

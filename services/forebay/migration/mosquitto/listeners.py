@@ -1,4 +1,8 @@
-"""Selects the listeners that a Store can serve without giving any client more rights."""
+"""Chooses which of Mosquitto's listeners become listeners of the Store.
+
+A listener is skipped if a Store does not support its settings, or if it conflicts with another listener. Converting it
+anyway could give some client more access than it had in Mosquitto.
+"""
 
 from ipaddress import ip_address
 
@@ -10,17 +14,20 @@ LOOPBACK = "127.0.0.1"
 
 
 def is_local(listener: Listener) -> bool:
-    """Return whether only its own machine can connect."""
+    """Return whether a listener accepts connections only from its own machine."""
     return Address(listener.address.lower(), 0).is_loopback
 
 
 def has_logins(listener: Listener) -> bool:
-    """Return whether it authenticates any client."""
+    """Return whether a listener authenticates any client, by password or certificate."""
     return listener.identifies_by_certificate or "password_file" in listener.settings
 
 
 def select_listeners(listeners: list[Listener], notes: Notes) -> dict[str, Listener]:
-    """Return listeners by their names in a Store, which has one of each kind. Raises `InputError`."""
+    """Choose the Mosquitto listeners to convert, and return them by their names in the Store.
+
+    A Store has one listener of each kind, and each skipped listener gets a note. Raises `InputError`.
+    """
     selected: dict[str, Listener] = {}
     for listener in sorted(listeners, key=is_local):
         kind = _kind(listener)
@@ -76,7 +83,10 @@ def _conflict(listener: Listener, others: list[Listener]) -> str:
 
 
 def bind_address(listener: Listener, notes: Notes) -> str | None:
-    """Return the `address` of a listener in a Store."""
+    """Return the IP address that the Store's listener should bind to, converted from a Mosquitto listener.
+
+    Returns None, which selects the Store's default, if Mosquitto's listener has no address or interface.
+    """
     if not (listener.address or listener.value("bind_interface")):
         reason = f"outside Kubernetes it listens on {LOOPBACK}, until you set its address to 0.0.0.0"
         notes.append(listener.start.note(reason))

@@ -15,12 +15,18 @@ RETRY_SECONDS = 1.0
 
 
 async def read_totals(store: Store) -> pb.MqttTotals:
-    """Return what a Store holds. Raises `ServiceError` if it would not accept a load."""
+    """Return a Store's total counts of MQTT state, such as sessions, by sending it an empty load request.
+
+    Raises `ServiceError` if the Store would refuse to load Mosquitto's data.
+    """
     return (await store.load_mqtt_state(pb.LoadMqttStateRequest())).totals
 
 
 class Migration:
-    """One run. Methods raise `ServiceError` if the Store refuses the caller, or stays down for too long."""
+    """Loads the sessions and messages of one mosquitto.db file into a Store.
+
+    Methods raise `ServiceError` if the Store denies access, or is unavailable for too long.
+    """
 
     def __init__(
         self, store: Store, account: Account, clock: Clock, retry_seconds: float, warn: Callable[[str], None]
@@ -33,11 +39,15 @@ class Migration:
         self._dropped_before = 0
 
     async def start(self) -> None:
-        """Check that the Store answers and accepts the caller, without waiting for it."""
+        """Check that the Store answers and accepts this client. Fail instead of retrying if it is down."""
         self._dropped_before = (await read_totals(self._store)).dropped
 
     async def move(self, database: Database) -> None:
-        """Load everything. The unreleased messages are the newest, and need the subscriptions."""
+        """Load Mosquitto's sessions, queued messages and retained messages into the Store.
+
+        The QoS 2 messages whose publishers have not sent PUBREL yet are loaded last. They are the newest messages, and
+        they have not been routed yet, so the subscriptions must be loaded before them.
+        """
         account = self._account
         sessions = await self._move_sessions(database.sessions)
         await self._move_messages(batches.queued_entries(sessions), account.queued)
@@ -45,7 +55,7 @@ class Migration:
         await self._move_messages(batches.unreleased_entries(sessions), account.unreleased)
 
     async def reconcile(self) -> None:
-        """Ask the Store what it holds now."""
+        """Ask the Store how many sessions, subscriptions and messages it holds, and record that in the counts."""
         account = self._account
         totals = (await self._send(pb.LoadMqttStateRequest())).totals
         account.retained.in_store = totals.retained
@@ -55,7 +65,10 @@ class Migration:
         account.queued.discarded = max(0, totals.dropped - self._dropped_before)
 
     async def _move_sessions(self, sessions: Sequence[Session]) -> list[Session]:
-        """Return those whose messages can follow."""
+        """Load the sessions into the Store, and return those that were neither refused nor expired.
+
+        Only their messages are loaded afterwards.
+        """
         account = self._account
         accepted = []
         sources = iter(sessions)
@@ -83,7 +96,7 @@ class Migration:
                 counts.add(outcome, reason)
 
     async def _send(self, request: pb.LoadMqttStateRequest) -> pb.LoadMqttStateResponse:
-        """Repeat a request while the Store is down or busy. That loads nothing twice."""
+        """Send a request, and retry it while the Store is down or busy. A retry loads nothing twice."""
         deadline = self._clock.monotonic() + self._retry_seconds
         while True:
             try:

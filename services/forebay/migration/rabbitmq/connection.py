@@ -1,7 +1,10 @@
-"""Blocking AMQP connections. That to the source takes messages, and never returns one while it is open.
+"""Blocking AMQP connections to the brokers of a migration.
 
-A quorum queue counts each return against its delivery limit, also that of a message which was on its way to a cancelled
-consumer. So a consumer asks for exactly as many messages as are ready, and is cancelled when it has them all.
+The connection to the source broker consumes messages, and never requeues a message while it is open. The reason is that
+a quorum queue counts each requeue toward the message's delivery limit.
+
+That also applies to a message that was in transit when its consumer was cancelled. A consumer therefore requests
+exactly as many messages as the queue has ready, and is cancelled once they have all arrived.
 """
 
 import socket
@@ -23,10 +26,13 @@ from forebay.util.command_errors import CliError, InputError, UnreachableError
 
 CONNECTION_NAME = "forebay migrate"
 TIMEOUT_SECONDS = 30.0
-"""For an answer of the broker."""
+"""Seconds to wait for a response from the broker."""
 HEARTBEAT_SECONDS = 60
 IDLE_SECONDS = 1.0
-"""After this long without a delivery, the missing messages are assumed to have expired."""
+"""Seconds without a delivery after which a consumer stops waiting for the rest of the messages it requested.
+
+Those messages are assumed to have expired in the queue.
+"""
 SETTLE_SECONDS = 10.0
 BATCH_BYTES = 4 << 20
 RECEIVE_BYTES = 256 << 10
@@ -37,27 +43,36 @@ class QueueError(CliError):
 
 
 class QueueDownError(QueueError, UnreachableError):
-    """A queue's node is down or starting. A move waits for that, but the other queues go on."""
+    """The broker node that hosts a queue is down or still starting.
+
+    The migration waits for that queue, and continues with the other queues meanwhile.
+    """
 
 
 class Depth(NamedTuple):
-    """The exact state of a queue."""
+    """The exact numbers of a queue's ready messages and consumers."""
 
     ready: int
     consumers: int
-    """A quorum queue includes the cancelled ones that have unacknowledged messages."""
+    """Number of the queue's consumers.
+
+    For a quorum queue, this includes cancelled consumers that still have unacknowledged messages.
+    """
 
 
 class FrameReader(Protocol):
-    """A reader for the frames that the library must not decode."""
+    """Interface for handling raw AMQP frames before the AMQP client library decodes them."""
 
     def feed(self, kind: int, payload: bytes) -> bool:
-        """Handle a frame, or return False to leave it to the library."""
+        """Offer a raw AMQP frame to this reader.
+
+        Returns True if the reader has handled the frame, or False if the AMQP library should decode it.
+        """
         ...
 
 
 class _Client(amqp.Connection):  # type: ignore[misc]
-    """Reads many frames with each system call, and offers each to a `FrameReader` first."""
+    """An AMQP client that reads many frames per system call, and offers each to a `FrameReader` first."""
 
     def __init__(self, reader: FrameReader, **options: Any) -> None:
         self._reader = reader
@@ -66,7 +81,10 @@ class _Client(amqp.Connection):  # type: ignore[misc]
         super().__init__(**options)
 
     def blocking_read(self, timeout: float | None = None) -> bool:
-        """Handle one frame, and return whether it completed a method of the library."""
+        """Read one AMQP frame, and offer it to the `FrameReader` before the AMQP library.
+
+        Return True if the library handled the frame and now has a complete AMQP method.
+        """
         while len(self._received) < self._offset + FRAME.size:
             self._receive(timeout)
         kind, channel, size = FRAME.unpack_from(self._received, self._offset)
@@ -92,13 +110,19 @@ class _Client(amqp.Connection):  # type: ignore[misc]
 
 
 class BrokerConnection:
-    """One channel in one virtual host. Methods raise `QueueError` or `UnreachableError`, and are then closed."""
+    """A blocking AMQP connection to a broker, with one channel.
+
+    Methods raise `QueueError` or `UnreachableError` if a call fails. Either failure closes the connection.
+    """
 
     def __init__(self, endpoint: Endpoint, listener: Listener, virtual_host: str, reader: FrameReader) -> None:
         self.virtual_host = virtual_host
         self.is_open = False
         self.is_closed = False
-        """Unlike `not is_open`, this is False while it connects."""
+        """Whether the connection has been closed.
+
+        This is not the opposite of `is_open`: both are False while the connection is being established.
+        """
         self._broker = endpoint.broker
         self._listener = listener
         example = self._broker.amqp_example(uses_tls=listener.uses_tls)
@@ -125,11 +149,15 @@ class BrokerConnection:
 
     @property
     def is_consuming(self) -> bool:
-        """Whether deliveries are still on their way."""
+        """Whether the connection has an active consumer, to which the broker may still be sending messages."""
         return False
 
     def open(self, cluster_name: str) -> None:
-        """Connect. Raises `InputError` if the listener belongs to another broker than the management API."""
+        """Open the AMQP connection and its channel, and check that it leads to the expected broker.
+
+        `cluster_name` is the name that the management API has reported. Raises `InputError` if the AMQP listener
+        belongs to a different broker.
+        """
         with self._guarded():
             self._client.connect()
             self._channel = self._client.channel()
@@ -147,13 +175,16 @@ class BrokerConnection:
             raise InputError(f"{self._listener} is not {expected}", self._wrong_listener)
 
     def depth(self, queue: str) -> Depth:
-        """Return the state of a queue."""
+        """Return the numbers of a queue's ready messages and consumers."""
         with self._guarded():
             _, ready, consumers = self._channel.queue_declare(queue, passive=True)
         return Depth(ready, consumers)
 
     def send_heartbeat(self) -> None:
-        """Keep the connection alive, unless another thread is using it. Its next use reports a failure."""
+        """Send an AMQP heartbeat, unless another thread is using the connection.
+
+        Errors are ignored here, because the next use of the connection reports them.
+        """
         if self._lock.acquire(blocking=False):
             with suppress(OSError, amqp.AMQPError):
                 if self.is_open:
@@ -161,7 +192,10 @@ class BrokerConnection:
             self._lock.release()
 
     def close(self) -> None:
-        """Wait until the broker has the acknowledgements, and disconnect. All other messages return to their queue."""
+        """Close the connection. The broker requeues the messages that were not acknowledged.
+
+        Unless a consumer is still active, first wait until the broker has received the acknowledgements sent so far.
+        """
         with self._lock:
             # A consumer's remaining messages would have to be read first.
             if self.is_open and not self.is_consuming:
@@ -203,23 +237,30 @@ class BrokerConnection:
 
 
 class SourceConnection(BrokerConnection):
-    """A connection that takes messages."""
+    """A connection that consumes messages from the source broker."""
 
     def __init__(self, endpoint: Endpoint, listener: Listener, virtual_host: str) -> None:
         self._assembler = DeliveryAssembler(virtual_host)
         self._consumer = ""
         self._expected = 0
-        """The assembler's count at which the consumer has all its messages."""
+        """The value that the running count of received deliveries will have once the current request is complete."""
         self._unacknowledged = 0
         super().__init__(endpoint, listener, virtual_host, self._assembler)
 
     @property
     def is_consuming(self) -> bool:
-        """Whether `take` has stopped at `BATCH_BYTES`. An acknowledgement would now ask for more messages."""
+        """Whether a consumer is still active, because `take` reached `BATCH_BYTES` before all its messages arrived.
+
+        Acknowledging a message in this state would free prefetch capacity, and make the broker deliver more messages
+        than were requested.
+        """
         return bool(self._consumer)
 
     def wait_for(self, queue: str, is_settled: Callable[[Depth], bool]) -> None:
-        """Give a queue time to apply acknowledgements or returns, which AMQP does not confirm."""
+        """Poll a queue's message and consumer counts until `is_settled` accepts them, or time runs out.
+
+        This is needed because AMQP does not confirm acknowledgements or requeues.
+        """
         deadline = time.monotonic() + SETTLE_SECONDS
         pause = 0.001
         while not is_settled(self.depth(queue)) and time.monotonic() < deadline:
@@ -227,7 +268,10 @@ class SourceConnection(BrokerConnection):
             pause = min(1.5 * pause, 0.2)
 
     def take(self, queue: SourceQueue, count: int) -> list[Delivery]:
-        """Return up to `count` messages, which must be ready. While it `is_consuming`, it continues with those."""
+        """Consume up to `count` messages from a queue, which must have that many ready.
+
+        If `is_consuming` is true, this continues the previous request instead of starting another.
+        """
         with self._guarded():
             # A Store also counts deliveries in a classic queue with a delivery limit.
             self._assembler.strips_counts = queue.type == "quorum" or self._broker is STORE
@@ -267,7 +311,7 @@ class SourceConnection(BrokerConnection):
         self._consumer = ""
 
     def acknowledge(self, tags: Sequence[int]) -> None:
-        """Remove messages from their queue."""
+        """Acknowledge deliveries, which removes the messages from their queue."""
         with self._guarded():
             if tags and len(tags) == self._unacknowledged:
                 self._channel.basic_ack(max(tags), multiple=True)

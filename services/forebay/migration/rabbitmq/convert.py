@@ -1,4 +1,4 @@
-"""Converts a whole export to a Store and its resources."""
+"""Converts RabbitMQ's exported definitions (definitions.json) to the manifests of a Store and its resources."""
 
 from forebay.api import Manifests
 from forebay.api.manifests import read_object
@@ -14,11 +14,17 @@ from forebay.util.qualified_names import DEFAULT_HOST
 
 HOST_LIMITS = {"max-connections": "maxConnections", "max-queues": "maxQueues"}
 QUORUM_DEFAULTS = {"quorumDeliveryLimit": 21, "quorumPriorities": True}
-"""Those of RabbitMQ 4, which allows 20 redeliveries."""
+"""The Store `queueDefaults` that reproduce RabbitMQ 4's default behavior for quorum queues.
+
+RabbitMQ allows 20 redeliveries. A Store also counts the first delivery, so its limit is 21.
+"""
 
 
 def convert_definitions(text: str, store: str, *, protect: bool = False) -> Resources:
-    """Return the resources for an export. Raises `InputError`."""
+    """Convert the text of RabbitMQ's definitions.json to the manifests of the Store `store` and its resources.
+
+    Raises `InputError`.
+    """
     definitions, resources = read_definitions(text), Resources(store)
     if problem := resources.problem("Store", {}):
         raise InputError(f"invalid --name {store!r}: {problem}")
@@ -30,15 +36,17 @@ def convert_definitions(text: str, store: str, *, protect: bool = False) -> Reso
     resources.note(
         f"store {store}", "queueDefaults.ackTimeout", "30m by default: copy any consumer_timeout of rabbitmq.conf"
     )
-    if any("quorum" in (each.type, each.arguments.get("x-queue-type")) for each in definitions.queues):
+    if any("quorum" in (queue.type, queue.arguments.get("x-queue-type")) for queue in definitions.queues):
         resources.note(f"store {store}", "mirrors", "set it and minInSyncReplicas to 2 to replicate the quorum queues")
     resources.manifests[Subject("store", store)] = make_manifest("Store", store, spec)
     convert_users(definitions, resources)
     convert_policies(definitions, resources)
     TopologyConverter(definitions, resources, protect=protect).convert()
-    for each in (*definitions.parameters, *definitions.global_parameters):
-        if each.value:
-            resources.skip(Subject(each.component, each.name, each.vhost), "the Store has no runtime parameters")
+    for parameter in (*definitions.parameters, *definitions.global_parameters):
+        if parameter.value:
+            resources.skip(
+                Subject(parameter.component, parameter.name, parameter.vhost), "the Store has no runtime parameters"
+            )
     for section, content in (definitions.model_extra or {}).items():
         if content and isinstance(content, list | dict):
             resources.skip(f"section {section}", "the Store has no equivalent")
@@ -49,7 +57,11 @@ def convert_definitions(text: str, store: str, *, protect: bool = False) -> Reso
 
 
 def _keep_defaults(manifest: Manifest) -> None:
-    """Mark as chosen the defaults that are RabbitMQ's too. Stating them would change the precedence of policies."""
+    """Add an annotation that suppresses Forebay's warnings about the risky default values in a manifest.
+
+    RabbitMQ has the same defaults, so the user already relies on them. Setting the values explicitly would also avoid
+    the warnings, but would change the precedence of policies.
+    """
     resource = read_object(manifest).resource
     if resource and (risks := unchosen_defaults(Manifests((resource,)))):
         manifest["metadata"]["annotations"] = {IGNORE_WARNINGS: ",".join(risk.violation.field for risk in risks)}
@@ -64,9 +76,9 @@ def _virtual_hosts(definitions: Definitions, resources: Resources) -> list[Manif
         *definitions.policies,
         *definitions.operator_policies,
     )
-    if any("vhost" not in each.model_fields_set for each in entries):
+    if any("vhost" not in entry.model_fields_set for entry in entries):
         resources.note("file", "vhost", "objects without one are imported into /; export the whole broker to keep it")
-    settings: dict[str, Manifest] = {each.vhost: {} for each in entries}
+    settings: dict[str, Manifest] = {entry.vhost: {} for entry in entries}
     for host in definitions.vhosts:
         subject = f"virtual host {host.name}"
         fields = settings.setdefault(host.name, {})

@@ -1,4 +1,4 @@
-"""Finds what the target of a move must have for the messages of a queue. No I/O."""
+"""Finds the queues, exchanges and bindings to declare in the target broker before a queue's messages move. No I/O."""
 
 from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, field
@@ -16,7 +16,7 @@ MAX_NAME_BYTES = 255
 
 @dataclass
 class Declarations:
-    """Objects of one virtual host, to be declared in this order."""
+    """The exchanges, queues and bindings to declare in one virtual host, in that order."""
 
     exchanges: list[Declaration] = field(default_factory=list)
     queues: list[Declaration] = field(default_factory=list)
@@ -24,18 +24,21 @@ class Declarations:
 
     @property
     def virtual_host(self) -> str:
-        """That of all the objects."""
+        """The virtual host of all these objects."""
         return (self.queues or self.bindings)[0].vhost
 
 
 def return_exchange(queue: str) -> str:
-    """Return the name of the exchange through which the messages of a queue return to RabbitMQ."""
+    """Return the name of the exchange through which a migration back to RabbitMQ publishes a queue's messages."""
     name = RETURNED + queue
     return name if len(name.encode()) <= MAX_NAME_BYTES else RETURNED + sha256(queue.encode()).hexdigest()
 
 
 def return_route(queue: SourceQueue) -> Declarations:
-    """Return that exchange with its binding. It leads only to the queue, and ends with it."""
+    """Return the exchange and binding used to publish a queue's messages back to RabbitMQ.
+
+    The exchange routes only to that queue. RabbitMQ deletes the exchange when the queue is deleted.
+    """
     host, name = queue.vhost, return_exchange(queue.name)
     exchange = Declaration(vhost=host, name=name, type="fanout", auto_delete=True, arguments={})
     binding = Binding(vhost=host, source=name, destination=queue.name, destination_type="queue", arguments={})
@@ -43,7 +46,7 @@ def return_route(queue: SourceQueue) -> Declarations:
 
 
 def possible_bindings(bindings: Iterable[Binding], queues: Container[str], exchanges: Container[str]) -> list[Binding]:
-    """Return the bindings whose two ends exist."""
+    """Return the bindings whose source exchange and whose destination queue or exchange both exist."""
 
     def exists(host: str, kind: str, name: str) -> bool:
         if kind == "queue":
@@ -51,16 +54,16 @@ def possible_bindings(bindings: Iterable[Binding], queues: Container[str], excha
         return name in BUILT_IN_EXCHANGES or qualify(host, name) in exchanges
 
     return [
-        each
-        for each in bindings
-        if exists(each.vhost, "exchange", each.source) and exists(each.vhost, each.destination_type, each.destination)
+        link
+        for link in bindings
+        if exists(link.vhost, "exchange", link.source) and exists(link.vhost, link.destination_type, link.destination)
     ]
 
 
 def missing_queues(
     queue: SourceQueue, source: Mapping[str, SourceQueue], routes: Routes, existing: Container[str]
 ) -> dict[str, SourceQueue]:
-    """Return the queue and those that get its dead letters, as far as they are not `existing` in the target."""
+    """Return the queue and its dead-letter queues, except those that already exist in the target broker."""
     missing = {} if queue.qualified_name in existing else {queue.qualified_name: queue}
     waiting = [queue]
     while waiting:
@@ -72,21 +75,29 @@ def missing_queues(
 
 
 def _outlasts_its_client(queue: SourceQueue) -> bool:
-    """A copy of any other queue would collect messages for a client that never comes."""
+    """Return whether a source queue is meant to outlive its client's connection, and so is worth recreating.
+
+    An exclusive, auto-delete or server-named queue is not. If it were declared in the target broker, it would collect
+    messages that no client ever reads.
+    """
     return queue.is_readable and not (queue.auto_delete or queue.name.startswith(RESERVED))
 
 
 def declarations_for(
     missing: Mapping[str, SourceQueue], routes: Routes, queues: Container[str], exchanges: Container[str]
 ) -> Declarations:
-    """Return the missing queues with their bindings and dead-letter routes, given what the target has.
+    """Return the queues, exchanges and bindings to declare in the target broker for the `missing` queues.
 
-    A binding between two existing objects is left out, because a client of the target may have removed it.
+    `queues` and `exchanges` are the names that the target already has. A binding is left out if both of its ends
+    already exist there, because a client of the target may have removed it on purpose.
     """
     added: dict[str, Declaration] = {}
 
     def provide(host: str, exchange: str) -> bool:
-        """Return whether the target has or gets an exchange."""
+        """Add an exchange to the declarations, if the target broker lacks it and it can be declared there.
+
+        Returns whether the target will have the exchange afterward.
+        """
         name = qualify(host, exchange)
         if name in exchanges or exchange in BUILT_IN_EXCHANGES:
             return True
@@ -97,20 +108,20 @@ def declarations_for(
 
     bindings: list[Binding] = []
     for name, queue in missing.items():
-        bindings += (each for each in routes.bindings_to(name) if provide(each.vhost, each.source))
-        for each in routes.dead_letter_bindings(queue):
-            destination = qualify(each.vhost, each.destination)
-            if each.destination_type == "exchange":
-                is_needed = provide(each.vhost, each.destination)
+        bindings += (binding for binding in routes.bindings_to(name) if provide(binding.vhost, binding.source))
+        for link in routes.dead_letter_bindings(queue):
+            destination = qualify(link.vhost, link.destination)
+            if link.destination_type == "exchange":
+                is_needed = provide(link.vhost, link.destination)
                 is_new = destination in added
             else:
                 is_needed = destination in queues
                 is_new = False
-            if is_needed and provide(each.vhost, each.source) and (is_new or qualify(each.vhost, each.source) in added):
-                bindings.append(each)
+            if is_needed and provide(link.vhost, link.source) and (is_new or qualify(link.vhost, link.source) in added):
+                bindings.append(link)
     # Dead-letter targets come first, so that an interruption leaves no queue without them.
-    declared = [_declaration(each, routes) for each in reversed(list(missing.values()))]
-    return Declarations(list(added.values()), declared, [each for each in bindings if each.source])
+    declared = [_declaration(wanted, routes) for wanted in reversed(list(missing.values()))]
+    return Declarations(list(added.values()), declared, [binding for binding in bindings if binding.source])
 
 
 def _declaration(queue: SourceQueue, routes: Routes) -> Declaration:

@@ -11,14 +11,17 @@ from forebay.util.command_errors import InputError
 REMEDY = "Export the file again with `rabbitmqctl export_definitions FILE`."
 BUILT_IN_EXCHANGES = ("", "amq.direct", "amq.fanout", "amq.topic", "amq.headers", "amq.match")
 RESERVED = "amq."
-"""The prefix of the names that only a broker can give."""
+"""The name prefix that AMQP reserves for the queues and exchanges that the broker itself names."""
 _SECTION = re.compile(r'"(?:rabbit(?:mq)?_version|vhosts|users|queues|exchanges|bindings|policies)"\s*:')
 
 
 def _as_table(value: object) -> object:
-    """RabbitMQ writes some tables as lists of pairs."""
-    if isinstance(value, list) and all(isinstance(each, list) and len(each) == 2 for each in value):
-        return {str(key): each for key, each in value}
+    """Convert a list of [key, value] pairs to a dict, because RabbitMQ exports some AMQP tables that way.
+
+    A missing value becomes an empty dict. Any other value is returned unchanged.
+    """
+    if isinstance(value, list) and all(isinstance(pair, list) and len(pair) == 2 for pair in value):
+        return {str(key): item for key, item in value}
     return {} if value in (None, "undefined") else value
 
 
@@ -26,13 +29,16 @@ Table = Annotated[dict[str, Any], BeforeValidator(_as_table), Field(default_fact
 
 
 class Entry(BaseModel):
-    """An object in a virtual host. The export of a single virtual host does not name it."""
+    """Base class of the objects in RabbitMQ's definitions.json that belong to a virtual host.
+
+    `vhost` has a default, because the export of a single virtual host omits that field.
+    """
 
     vhost: str = "/"
 
 
 class VirtualHost(BaseModel):
-    """An entry of `vhosts`."""
+    """A virtual host, as listed under `vhosts` in RabbitMQ's definitions.json."""
 
     name: str
     limits: Table
@@ -41,13 +47,13 @@ class VirtualHost(BaseModel):
 
     @property
     def queue_type(self) -> object:
-        """The type of the queues that are declared without one."""
+        """The virtual host's default queue type, which applies to queues that are declared without a type."""
         stated = (self.default_queue_type, self.metadata.get("default_queue_type"))
-        return next((each for each in stated if each not in (None, "undefined")), "classic")
+        return next((kind for kind in stated if kind not in (None, "undefined")), "classic")
 
 
 class User(BaseModel):
-    """An entry of `users`."""
+    """A user, as listed under `users` in RabbitMQ's definitions.json."""
 
     name: str
     password: str | None = None
@@ -58,7 +64,7 @@ class User(BaseModel):
 
 
 class Permission(Entry):
-    """An entry of `permissions` or `topic_permissions`."""
+    """A user's permissions, as listed under `permissions` or `topic_permissions` in RabbitMQ's definitions.json."""
 
     user: str
     exchange: str = ""
@@ -68,7 +74,7 @@ class Permission(Entry):
 
 
 class Declaration(Entry):
-    """An entry of `queues` or `exchanges`."""
+    """A queue or an exchange, as listed under `queues` or `exchanges` in RabbitMQ's definitions.json."""
 
     name: str
     type: str = ""
@@ -79,17 +85,23 @@ class Declaration(Entry):
 
     @property
     def is_permanent(self) -> bool:
-        """Whether it stays although no application declares it again."""
+        """Whether the queue or exchange is durable, is not auto-delete, and has no `x-expires` argument.
+
+        It then continues to exist even if no application declares it again.
+        """
         return self.durable and not self.auto_delete and self.arguments.get("x-expires") is None
 
     @property
     def routing_type(self) -> object:
-        """The type by which an exchange routes."""
+        """The exchange type that decides how this exchange routes messages.
+
+        For an `x-delayed-message` exchange, that is the type in its `x-delayed-type` argument.
+        """
         return self.arguments.get("x-delayed-type") if self.type == "x-delayed-message" else self.type
 
 
 class Binding(Entry):
-    """An entry of `bindings`."""
+    """A binding, as listed under `bindings` in RabbitMQ's definitions.json."""
 
     source: str
     destination: str
@@ -99,7 +111,7 @@ class Binding(Entry):
 
 
 class Policy(Entry):
-    """An entry of `policies`, or an operator policy."""
+    """A policy or an operator policy in RabbitMQ's definitions.json."""
 
     name: str
     pattern: str
@@ -109,7 +121,10 @@ class Policy(Entry):
 
 
 class Parameter(Entry):
-    """An entry of `parameters` or `global_parameters`. Its value may hold passwords."""
+    """A runtime parameter, as listed under `parameters` or `global_parameters` in RabbitMQ's definitions.json.
+
+    Its value may contain passwords.
+    """
 
     name: str
     component: str = "global parameter"
@@ -117,7 +132,7 @@ class Parameter(Entry):
 
 
 class Definitions(BaseModel):
-    """The whole file."""
+    """The contents of a RabbitMQ definitions file."""
 
     model_config = ConfigDict(extra="allow")
 
@@ -137,16 +152,19 @@ class Definitions(BaseModel):
 
     @property
     def is_version_4(self) -> bool:
-        """Whether RabbitMQ 4.0 or later has written it."""
+        """Whether RabbitMQ 4.0 or later has written the file."""
         return (self.rabbitmq_version or self.rabbit_version)[:2] not in ("", "0.", "2.", "3.")
 
     @cached_property
     def quorum_hosts(self) -> set[str]:
         """The virtual hosts whose default queue type is quorum."""
-        return {each.name for each in self.vhosts if each.queue_type == "quorum"}
+        return {host.name for host in self.vhosts if host.queue_type == "quorum"}
 
     def queue_arguments(self, queue: Declaration) -> dict[str, Any]:
-        """Return the arguments that give a queue its settings and its type in the other broker."""
+        """Return the arguments with which to declare a RabbitMQ queue in the target broker.
+
+        `x-queue-type` is added where necessary, so that the queue has the same type as in RabbitMQ.
+        """
         arguments = whole_numbers(queue.arguments)
         stated = arguments.pop("x-queue-type", "undefined")
         may_be_quorum = queue.durable and not queue.auto_delete
@@ -156,7 +174,7 @@ class Definitions(BaseModel):
 
 
 def whole_numbers(table: dict[str, Any]) -> dict[str, Any]:
-    """Return settings without nulls, and with an integer for a number such as 5.0."""
+    """Return a copy of a JSON table without its null values, and with floats such as 5.0 converted to integers."""
     return {
         name: int(value) if isinstance(value, float) and value.is_integer() else value
         for name, value in table.items()
@@ -165,23 +183,27 @@ def whole_numbers(table: dict[str, Any]) -> dict[str, Any]:
 
 
 def is_definitions(text: str) -> bool:
-    """Return whether a text is meant to be an export, even if it is malformed."""
+    """Return whether a text looks like a RabbitMQ definitions file, even if it is malformed."""
     return bool(_SECTION.search(text))
 
 
 def read_definitions(text: str) -> Definitions:
-    """Parse an export, and move its operator policies and limits out of the parameters. Raises `InputError`."""
+    """Parse the text of RabbitMQ's definitions.json.
+
+    The file lists operator policies and virtual host limits under `parameters`. In the result, they are moved to
+    `operator_policies` and `vhosts`. Raises `InputError`.
+    """
     section: tuple[object, ...] = ()
     try:
         found = Definitions.model_validate_json(text)
-        for index, each in enumerate(found.parameters):
-            if each.component == "operator_policy":
-                section, value = ("parameters", index, "value"), _as_table(each.value)
-                value = value | {"vhost": each.vhost, "name": each.name} if isinstance(value, dict) else value
+        for index, parameter in enumerate(found.parameters):
+            if parameter.component == "operator_policy":
+                section, value = ("parameters", index, "value"), _as_table(parameter.value)
+                value = value | {"vhost": parameter.vhost, "name": parameter.name} if isinstance(value, dict) else value
                 found.operator_policies.append(Policy.model_validate(value))
-            elif each.component == "vhost-limits":
+            elif parameter.component == "vhost-limits":
                 section = ("parameters", index, "value")
-                found.vhosts.append(VirtualHost.model_validate({"name": each.vhost, "limits": each.value}))
+                found.vhosts.append(VirtualHost.model_validate({"name": parameter.vhost, "limits": parameter.value}))
     except ValidationError as error:
         first = error.errors()[0]
         # Without the value, which may be a password.
@@ -189,5 +211,5 @@ def read_definitions(text: str) -> Definitions:
         raise InputError(f"invalid RabbitMQ definitions: {field}: {first['msg']}", REMEDY) from None
     if found.model_fields_set <= set(found.model_extra or ()):
         raise InputError("the file has no RabbitMQ definitions, such as queues or users, at its top level", REMEDY)
-    found.parameters = [each for each in found.parameters if each.component not in ("operator_policy", "vhost-limits")]
+    found.parameters = [p for p in found.parameters if p.component not in ("operator_policy", "vhost-limits")]
     return found

@@ -15,7 +15,11 @@ from forebay.store.amqp_codec.properties import Properties
 from forebay.util.qualified_names import qualify
 
 COUNT_HEADERS = ("x-delivery-count", "x-acquired-count")
-"""A quorum queue adds them to a delivery. They are not part of the message, and include the migration's attempts."""
+"""The headers in which a quorum queue reports how often a message has been delivered.
+
+They are removed from migrated messages. The publisher did not set them, and their counts include the migration's own
+delivery attempts.
+"""
 _DELIVER = LONG.pack(Method.BASIC_DELIVER)
 _GET_OK = LONG.pack(Method.BASIC_GET_OK)
 _GET_EMPTY = LONG.pack(Method.BASIC_GET_EMPTY)
@@ -25,14 +29,14 @@ _BODY = pb.Message.BODY_FIELD_NUMBER
 
 
 class Delivery(NamedTuple):
-    """A message that RabbitMQ keeps until it is acknowledged."""
+    """A message that the migration has consumed from the source broker, with the tag needed to acknowledge it."""
 
     tag: int
     redelivered: bool
     content: bytes
-    """A serialized `Message`."""
+    """The delivered message, serialized as Forebay's protobuf `Message`."""
     failures: int = 0
-    """The earlier deliveries that a quorum queue has counted against its limit."""
+    """Number of failed deliveries of this message that count against its queue's delivery limit."""
 
 
 class DeliveryAssembler:
@@ -42,10 +46,10 @@ class DeliveryAssembler:
         self.received = 0
         """Number of deliveries so far."""
         self.found_empty = False
-        """Set by the answer to `basic.get` for an empty queue."""
+        """Whether `basic.get` has reported an empty queue."""
         self.strips_counts = False
         self.size_bytes = 0
-        """Size of what `take` would return."""
+        """Total bytes of the fully received messages that `take` has not returned yet."""
         self._virtual_host = virtual_host
         self._deliveries: list[Delivery] = []
         self._tag = 0
@@ -106,7 +110,10 @@ class DeliveryAssembler:
         return True
 
     def _serialize_route(self, route: bytes) -> bytes:
-        """Keep the bytes of both names. If they are not UTF-8, the Store refuses that message."""
+        """Encode the exchange and routing key of an AMQP delivery as fields of a protobuf `Message`.
+
+        Their bytes are copied even if they are not valid UTF-8. The Store then refuses that message.
+        """
         reader = Reader(route)
         exchange = qualify(self._virtual_host, reader.short_bytes().decode(errors="surrogateescape"))
         values = {
@@ -117,7 +124,10 @@ class DeliveryAssembler:
 
 
 def _split_counts(encoded: bytes) -> tuple[bytes, int]:
-    """Return the properties without the counts, and the number of failed deliveries."""
+    """Remove a quorum queue's delivery count headers from a message's encoded AMQP properties.
+
+    Return the remaining properties, and the number of failed deliveries.
+    """
     try:
         properties = Properties.decode(encoded)
         if properties.headers().keys().isdisjoint(COUNT_HEADERS):

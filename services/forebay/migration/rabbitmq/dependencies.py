@@ -1,4 +1,7 @@
-"""Finds the queues and exchanges whose clients must switch to the Store at the same time. No I/O."""
+"""Finds groups of RabbitMQ queues and exchanges that must be migrated together.
+
+All clients of such a group must switch to the new broker at the same time. This module does no I/O.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterable
@@ -15,7 +18,10 @@ HASHED = "consistent hash"
 
 
 class Dependency(NamedTuple):
-    """Queues or exchanges of one kind in one virtual host."""
+    """A group of queues or exchanges whose clients must all switch to the new broker at the same time.
+
+    They are of one kind, and in one virtual host.
+    """
 
     virtual_host: str
     kind: str
@@ -25,7 +31,11 @@ class Dependency(NamedTuple):
 def find_dependencies(
     queues: Iterable[SourceQueue], exchanges: Iterable[Declaration], bindings: Iterable[Binding]
 ) -> list[Dependency]:
-    """Return the consistent-hash exchanges, and the queues that exist only in the broker that their consumer uses."""
+    """Return the groups of exchanges and queues whose clients must all switch to the new broker at the same time.
+
+    This applies to consistent-hash exchanges and to temporary queues. A temporary queue is ignored if it only delays
+    messages, by means of a TTL and a dead-letter exchange.
+    """
     found: dict[tuple[str, str], list[str]] = defaultdict(list)
     types: dict[str, object] = {}
     for exchange in exchanges:

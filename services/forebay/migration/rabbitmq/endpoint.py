@@ -18,7 +18,11 @@ AMQP_PORTS = {"amqp": 5672, "amqps": 5671}
 
 
 class Broker(NamedTuple):
-    """A kind of broker, with the arguments by which a command is told how to reach it."""
+    """Describes RabbitMQ or a Store as one side of a migration, for use in options and error messages.
+
+    It has the broker's display name, and the names of the command-line options and the password variable that configure
+    the connection to it.
+    """
 
     name: str
     url_argument: str
@@ -29,20 +33,20 @@ class Broker(NamedTuple):
 
     @property
     def api_example(self) -> str:
-        """An example of its URL."""
+        """An example URL of the broker's management API, for error messages."""
         return f"http://admin@{self.example_host}:15672"
 
     @property
     def authority_remedy(self) -> str:
-        """The advice if its certificate is not trusted."""
+        """The advice to show if the broker's certificate is not trusted."""
         return f"Specify its authority with {self.option('ca-file')}, and use a name that it has."
 
     def option(self, name: str) -> str:
-        """Return the spelling of an option, such as `ca-file`, for this broker."""
+        """Return the command-line option that sets `name`, such as `ca-file`, for the connection to this broker."""
         return self.option_prefix + name
 
     def amqp_example(self, *, uses_tls: bool) -> str:
-        """Return an example of its AMQP option."""
+        """Return an example of the option that specifies the broker's AMQP listener."""
         scheme = "amqps" if uses_tls else "amqp"
         return f"{self.option('amqp')} {scheme}://{self.example_host}:{AMQP_PORTS[scheme]}"
 
@@ -52,13 +56,13 @@ STORE = Broker("the Store", "STORE_URL", "--store-", PASSWORD, "store", "managem
 
 
 class Direction(NamedTuple):
-    """The two brokers of a move."""
+    """The source broker and the target broker of a message migration."""
 
     source: Broker
     target: Broker
 
     def describe(self, text: str, **values: object) -> str:
-        """Return a text with the names in place of `{source}` and `{target}`."""
+        """Fill in a text's `{source}` and `{target}` with the brokers' names, and any other fields with `values`."""
         return text.format(source=self.source.name, target=self.target.name, **values)
 
 
@@ -79,10 +83,10 @@ class Listener(NamedTuple):
 
 @dataclass(frozen=True)
 class Endpoint:
-    """The addresses and the login."""
+    """A broker's addresses, login and TLS files."""
 
     api: str
-    """The management API's URL, without the login and a final slash."""
+    """The management API's URL. It has neither credentials nor a trailing slash."""
     username: str
     password: str = field(repr=False)
     ca_file: Path | None = None
@@ -99,7 +103,10 @@ class Endpoint:
 
     @property
     def certificate_remedy(self) -> str:
-        """The advice for a TLS connection that the broker has ended, which it may do without giving a reason."""
+        """Advice about client certificates, to show when the broker closes a TLS connection.
+
+        The broker may close the connection without giving a reason.
+        """
         name, option = self.broker.name, self.broker.option
         if self.cert_file:
             return (
@@ -124,7 +131,10 @@ class Endpoint:
         return context
 
     def choose_listener(self, listeners: Sequence[tuple[str, int]]) -> Listener:
-        """Return the AMQP listener, given the broker's protocols and ports. Raises `InputError`."""
+        """Return the AMQP listener that the user specified, or else choose one that the broker reports.
+
+        `listeners` has the broker's (protocol, port) pairs. Raises `InputError`.
+        """
         if self.amqp:
             return self.amqp
         # After HTTPS, the password is never sent in plain text unasked.
@@ -139,7 +149,10 @@ class Endpoint:
 
 
 def may_be_refused_certificate(error: BaseException) -> bool:
-    """Return whether an error can mean that a TLS server has refused the client. Many servers just hang up."""
+    """Return whether a connection error may mean that a TLS server has rejected the client's certificate.
+
+    A closed or reset connection counts too, because many servers disconnect without sending a TLS alert.
+    """
     if isinstance(error, ssl.SSLError):
         return "ALERT" in str(error) or isinstance(error, ssl.SSLEOFError | ssl.SSLZeroReturnError)
     return isinstance(error, ConnectionError) and not isinstance(error, ConnectionRefusedError)
@@ -154,7 +167,10 @@ def read_endpoint(
     cert_file: Path | None = None,
     key_file: Path | None = None,
 ) -> Endpoint:
-    """Parse the arguments, and take the password from the environment unless the URL has one. Raises `InputError`."""
+    """Build a broker's `Endpoint` from the URLs and TLS files given on the command line.
+
+    The password comes from `url` if it has one, and otherwise from an environment variable. Raises `InputError`.
+    """
     parts = _split(url, broker.url_argument, ("http", "https"), broker.api_example, broker)
     if not parts.username:
         remedy = f"Name an administrator of {broker.name}, as in {broker.api_example}."

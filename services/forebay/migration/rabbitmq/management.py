@@ -17,13 +17,16 @@ M = TypeVar("M", bound=BaseModel)
 
 MAX_RESPONSE_BYTES = 256 << 20
 PAGE_SIZE = 500
-"""The most that RabbitMQ allows."""
+"""Number of queues per page of a listing, which is the maximum that RabbitMQ allows."""
 TIMEOUT = aiohttp.ClientTimeout(sock_connect=10, sock_read=120)
 STORE_PRODUCT = "Forebay"
 
 
 class SourceQueue(BaseModel):
-    """A queue as the API lists it. Its counts are some seconds old, and 0 if the broker collects no statistics."""
+    """A queue of the source broker, as listed by the management API.
+
+    Its message counts are a few seconds old. They are 0 if the broker does not collect statistics.
+    """
 
     name: str
     vhost: str
@@ -41,36 +44,42 @@ class SourceQueue(BaseModel):
 
     @property
     def qualified_name(self) -> str:
-        """Its name in the Store."""
+        """The queue's name in the Store, qualified with its virtual host."""
         return qualify(self.vhost, self.name)
 
     @property
     def has_statistics(self) -> bool:
-        """Whether the broker has reported its counts."""
+        """Whether the broker has reported the queue's message counts."""
         return "messages_ready" in self.model_fields_set
 
     @property
     def held_messages(self) -> int:
-        """The messages that wait for a retry or for their dead-letter target, and so cannot be consumed now."""
+        """Number of the queue's messages that cannot be consumed at the moment.
+
+        They are waiting either for a retry delay to pass, or for their dead-letter target to accept them.
+        """
         return self.messages_delayed + self.messages_dlx
 
     @property
     def is_readable(self) -> bool:
-        """Whether a move can consume from it at all."""
+        """Whether a move can consume from the queue, which must be classic or quorum, and not exclusive."""
         return self.type in ("classic", "quorum") and not self.exclusive
 
     @property
     def is_temporary(self) -> bool:
-        """Whether it ends by itself when its application is gone."""
+        """Whether the queue is exclusive, auto-delete, non-durable or expiring, and so goes away by itself."""
         return self.exclusive or self.auto_delete or not self.durable or self.setting("expires") is not None
 
     @property
     def delays_messages(self) -> bool:
-        """Whether its messages go on to another queue after a time."""
+        """Whether the queue has a TTL and a dead-letter exchange, so that its messages move on after a delay."""
         return self.setting("message-ttl") is not None and isinstance(self.setting("dead-letter-exchange"), str)
 
     def setting(self, key: str) -> Any:
-        """Return the value of an argument or else of a policy, given the policy's key; None if it has neither."""
+        """Return a queue setting such as `message-ttl`, or None if it is not set.
+
+        The queue's argument `x-<key>` is used if it exists, and otherwise `key` in the queue's effective policy.
+        """
         return self.arguments.get(f"x-{key}", self.effective_policy_definition.get(key))
 
 
@@ -110,7 +119,10 @@ class Overview(BaseModel):
 
 
 class ManagementApi:
-    """Methods raise `UnreachableError`, or `CliError` if a retry cannot succeed."""
+    """A client of a broker's management API.
+
+    Methods raise `UnreachableError`, or `CliError` if a retry cannot succeed.
+    """
 
     def __init__(self, endpoint: Endpoint, session: aiohttp.ClientSession) -> None:
         self._endpoint = endpoint
@@ -120,11 +132,11 @@ class ManagementApi:
         self._wrong_url = f"Specify the URL of {broker.name}'s {broker.api_name}, which usually has the port 15672."
 
     async def definitions(self) -> str:
-        """Return the export of the whole broker."""
+        """Return the broker's definitions (users, queues, exchanges and so on) as JSON text."""
         return (await self._get("definitions")).decode(errors="replace")
 
     async def overview(self) -> Overview:
-        """Return the overview."""
+        """Return the broker's identity, listeners and exchange types."""
         return self._parse(Overview, await self._get("overview"))
 
     async def queues(self) -> list[SourceQueue]:
@@ -148,11 +160,14 @@ class ManagementApi:
         return self._parse(RootModel[list[Binding]], await self._get("bindings")).root
 
     async def permissions(self) -> list[Permission]:
-        """Return those of all users in all virtual hosts."""
+        """Return the permissions of all users in all virtual hosts."""
         return self._parse(RootModel[list[Permission]], await self._get("permissions")).root
 
     async def internal_queues(self) -> list[InternalQueue] | None:
-        """Return those of a Store; None if it is older than 0.6.0."""
+        """Return a Store's internal queues, such as the queue of delayed messages.
+
+        Returns None if the Store is older than version 0.6.0, and so does not report them.
+        """
         body = await self._get("internal-queues", may_be_missing=True)
         return self._parse(RootModel[list[InternalQueue]], body).root if body else None
 
@@ -161,7 +176,7 @@ class ManagementApi:
         # A node that is starting has no statistics, and without its name it would be an empty list.
         body = await self._get("nodes?columns=name,mem_alarm,disk_free_alarm")
         nodes = self._parse(RootModel[list[_Node]], body).root
-        return any(each.mem_alarm or each.disk_free_alarm for each in nodes)
+        return any(node.mem_alarm or node.disk_free_alarm for node in nodes)
 
     def _parse(self, model: type[M], body: bytes) -> M:
         try:

@@ -1,4 +1,8 @@
-"""Moves all queues that can move, for a few rounds or until it is stopped, and reconciles their counts."""
+"""Moves the messages of the selected queues from one broker to another.
+
+It makes a few passes over the queues, or runs until it is stopped. At the end it compares its message counts with what
+both brokers hold.
+"""
 
 import asyncio
 import math
@@ -20,13 +24,17 @@ from forebay.util.qualified_names import split
 T = TypeVar("T")
 
 ROUNDS = 3
-"""Later rounds take what has arrived meanwhile, such as dead letters. Only following keeps up with publishers."""
+"""Maximum number of passes over the source queues in a migration without `--follow`.
+
+Each further pass moves the messages that arrived during the previous one, such as dead letters. The number is limited
+because the queues would never stay empty while publishers are active.
+"""
 POLL_SECONDS = 0.2
 LISTING_SECONDS = 2.0
 STATISTICS_SECONDS = 12.0
-"""RabbitMQ updates its statistics every five seconds by default."""
+"""Maximum seconds to wait for RabbitMQ's statistics, which it updates every five seconds by default."""
 STOP_SECONDS = 10.0
-"""Time for the batches in flight after a stop."""
+"""Seconds that the batches in flight get to finish after a stop."""
 UNACKNOWLEDGED = "a client of {source} has not acknowledged them: stop it, and run the command again"
 ARRIVED = "they arrived late, or the run was stopped: run the command again, or use --follow"
 HELD = "they wait for a retry or for their dead-letter target: use --follow until they are due"
@@ -36,7 +44,10 @@ SAVED = "{count:,} reached {source}'s delivery limit and are saved in {directory
 
 
 class Migration:
-    """One run. Methods raise `UnreachableError` or `ServiceError` if a broker stays down for too long."""
+    """Moves the messages of all selected queues from the source broker to the target broker.
+
+    Methods raise `UnreachableError` or `ServiceError` if a broker is unavailable for too long.
+    """
 
     def __init__(self, survey: Survey, target: Target, provider: Provider, shared: Shared) -> None:
         self._survey = survey
@@ -48,12 +59,18 @@ class Migration:
         self._target_queues: dict[str, TargetQueue] = {}
         self._first_status: dict[str, TargetQueue] = {}
         self._undeclared: set[str] = set()
-        """The queues that the target has refused to declare. They move if somebody else declares them."""
+        """Names of the queues that the migration could not declare, because the target broker refused.
+
+        Their messages are skipped until somebody else declares those queues in the target.
+        """
         self._listed_at = -math.inf
         self._outages = OutageReporter(shared.clock, shared.warn)
 
     async def start(self) -> None:
-        """Check that both brokers answer, without waiting for them."""
+        """Check that the source and target brokers answer, and read their queues.
+
+        Fail instead of retrying if a broker is down.
+        """
         await self._list_target()
         await self._survey.measure(self._target_queues)
         await self._provider.resume()
@@ -63,7 +80,7 @@ class Migration:
                 self._survey.counts.setdefault(name, QueueCounts(name)).before += len(files)
 
     async def move_waiting(self) -> None:
-        """Move the messages that are there."""
+        """Move the messages that are in the source broker now, in up to `ROUNDS` passes over its queues."""
         for _ in range(ROUNDS):
             self._listed_at = -math.inf
             if self._shared.stopping.is_set() or not await self._start_movers():
@@ -73,7 +90,7 @@ class Migration:
                 self._reap()
 
     async def follow(self, idle_seconds: float) -> None:
-        """Move messages as they arrive, until none has for `idle_seconds`."""
+        """Move messages to the target broker as they arrive, until there were none for `idle_seconds`."""
         clock = self._shared.clock
         active_at = clock.monotonic()
         while not self._shared.stopping.is_set():
@@ -88,7 +105,10 @@ class Migration:
             await self._shared.pause(max(POLL_SECONDS, min(clock.monotonic() - began, LISTING_SECONDS)))
 
     async def finish(self) -> None:
-        """Complete the batches in flight, and return all other messages to the source."""
+        """Stop the migration, and requeue all unmoved messages in the source broker.
+
+        The batches in flight get up to `STOP_SECONDS` to finish first.
+        """
         self._shared.stopping.set()
         if tasks := list(self._tasks.values()):
             await asyncio.wait(tasks, timeout=STOP_SECONDS)
@@ -99,7 +119,10 @@ class Migration:
         await self._shared.pool.close_all()
 
     async def reconcile(self) -> None:
-        """After `finish`: ask both brokers what they hold now."""
+        """Read the final queue depths from both brokers, and record them in each queue's migration counts.
+
+        Call this after `finish`.
+        """
         survey = self._survey
         saved = self._shared.saved
         describe = self._shared.direction.describe
@@ -124,7 +147,11 @@ class Migration:
                 counts.discarded = max(0, status.discarded - (first.discarded if first else 0))
 
     async def _wait_for_statistics(self) -> None:
-        """Wait until they no longer show this run's deliveries, so that those of other clients can be counted."""
+        """Wait until the source broker's statistics no longer count this migration's deliveries as unacknowledged.
+
+        The statistics lag by some seconds. After the wait, any unacknowledged messages that they show belong to other
+        clients. The wait ends after `STATISTICS_SECONDS` at the latest.
+        """
         survey = self._survey
         clock = self._shared.clock
         deadline = clock.monotonic() + STATISTICS_SECONDS
@@ -136,7 +163,7 @@ class Migration:
             await clock.sleep(POLL_SECONDS)
 
     async def _start_movers(self) -> bool:
-        """Start a task for each queue that can move, and return whether there was any."""
+        """Start a task for each queue whose messages can be moved now, and return whether any was started."""
         names = await self._retrying(self._find_movable) or []
         wanted = dict.fromkeys(self._queues_with_saved_messages(), 0)
         wanted |= {name: self._survey.ready[name] for name in names}
@@ -181,7 +208,10 @@ class Migration:
         goal = mover.counts.moved + count
 
         async def attempt() -> bool:
-            """Return whether the queue is done. A failure after some progress starts the retry timeout again."""
+            """Try to move the queue's messages, and return whether the queue is done.
+
+            A failure after some progress restarts the retry timeout.
+            """
             moved = mover.counts.moved
             try:
                 await mover.move(goal - moved)
@@ -199,7 +229,10 @@ class Migration:
             mover.counts.problem = error.message
 
     async def _provide(self, mover: QueueMover) -> bool:
-        """Declare what the target lacks for the messages of a queue, and return whether they can move."""
+        """Declare the queues, exchanges and bindings that the target broker lacks for a queue's messages.
+
+        Return whether the messages can be moved now.
+        """
         name = mover.counts.queue
         describe = self._shared.direction.describe
         try:
@@ -215,7 +248,7 @@ class Migration:
         return declared is not None
 
     def _reap(self) -> None:
-        """Forget the finished tasks, and raise their errors."""
+        """Remove the finished tasks, and raise their errors."""
         for name in [name for name, task in self._tasks.items() if task.done()]:
             self._tasks.pop(name).result()
 

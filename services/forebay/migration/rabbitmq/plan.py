@@ -1,4 +1,4 @@
-"""Decides which queues can move now, and how many messages at a time. No I/O."""
+"""Decides which queues can have their messages moved to the target broker now, and in what batch size. No I/O."""
 
 import math
 from collections.abc import Mapping
@@ -11,36 +11,48 @@ from forebay.migration.rabbitmq.routes import Routes
 from forebay.migration.rabbitmq.targets import TargetQueue
 
 FIRST_BATCH = 16
-"""Small, because the size of the messages is unknown."""
+"""Number of messages in a queue's first batch. It is small, because their size is still unknown."""
 MAX_BATCH = 2000
-"""The highest prefetch of a quorum queue."""
+"""Maximum number of messages to move in one batch.
+
+It equals the largest prefetch count that a RabbitMQ quorum queue allows.
+"""
 LOW_DELIVERY_LIMIT = 3
 DEFAULT_DELIVERY_LIMIT = 20
-"""That of RabbitMQ 4."""
+"""The delivery limit of a quorum queue that states none, as in RabbitMQ 4."""
 EXCLUSIVE = "an exclusive queue belongs to its connection, and its application declares a new one"
 CONSUMED = "it has consumers in {source}: move them to {target}"
 
 
 def delivery_limit(queue: SourceQueue) -> float:
-    """Return how often a message may be returned before the source discards it."""
+    """Return how often a message may be requeued before the source broker discards it, or infinity."""
     values = queue.arguments.get("x-delivery-limit"), queue.effective_policy_definition.get("delivery-limit")
-    limits = [math.inf if each < 0 else each for each in values if type(each) is int]
+    limits = [math.inf if limit < 0 else limit for limit in values if type(limit) is int]
     # A Store also limits classic queues. RabbitMQ accepts neither the argument nor the policy for them.
     return min(limits, default=DEFAULT_DELIVERY_LIMIT if queue.type == "quorum" else math.inf)
 
 
 def has_low_delivery_limit(queue: SourceQueue) -> bool:
-    """Return whether a few interruptions would make RabbitMQ discard the messages in flight."""
+    """Return whether a queue's delivery limit is so low that a few interrupted migrations could lose messages.
+
+    Each interruption requeues the messages in flight, and RabbitMQ discards a message that exceeds the limit.
+    """
     return delivery_limit(queue) < LOW_DELIVERY_LIMIT
 
 
 def may_drop_returns(queue: SourceQueue) -> bool:
-    """Return whether a message at the delivery limit would be dropped, rather than dead-lettered."""
+    """Return whether the queue has a delivery limit but no dead-letter exchange.
+
+    Such a queue drops a message that is requeued too often.
+    """
     return delivery_limit(queue) < math.inf and queue.setting("dead-letter-exchange") is None
 
 
 def batch_size(queue: SourceQueue, previous: int, average_bytes: int) -> int:
-    """Return how many messages to take, given the number and the average size of those in the last batch."""
+    """Return how many messages to move in a queue's next batch.
+
+    `previous` and `average_bytes` are the number and the average size of the messages in the last batch.
+    """
     if has_low_delivery_limit(queue):
         return 1
     if not previous:
@@ -49,7 +61,7 @@ def batch_size(queue: SourceQueue, previous: int, average_bytes: int) -> int:
 
 
 def notice(queue: SourceQueue, direction: Direction = FORWARD) -> str:
-    """Return what a user should know before the messages of a queue move."""
+    """Return warnings about the side effects of moving a queue's messages, such as a restarted TTL."""
     notices = []
     if queue.setting("message-ttl") is not None:
         notices.append("their TTL starts again")
@@ -72,9 +84,10 @@ def obstacle(
     target: Mapping[str, TargetQueue],
     direction: Direction,
 ) -> str:
-    """Return why a queue's messages must stay for now; empty if they can move.
+    """Return why a queue's messages cannot be moved to the target broker now, or "" if they can.
 
-    `consumers` counts those in the source by queue. `target` has the queues of the other broker, as far as known.
+    `consumers` has the number of consumers of each queue in the source broker. `target` has the known queues of the
+    target broker.
     """
     name = queue.qualified_name
     if queue.exclusive:

@@ -14,15 +14,18 @@ TARGETS = {
     "exchanges": PolicyTarget.EXCHANGES,
 }
 ALTERNATE = "alternate-exchange"
-KNOWN_KEYS = {ALTERNATE, *(each.policy_key for each in POLICY_SETTINGS)}
+KNOWN_KEYS = {ALTERNATE, *(setting.policy_key for setting in POLICY_SETTINGS)}
 STREAM_KEYS = ("max-age", "stream-", "initial-cluster-size")
-"""Like the following, these are prefixes."""
+"""Prefixes of the policy keys that apply only to streams."""
 QUORUM_KEYS = ("delivery-limit", "dead-letter-strategy", "target-group-size")
 CLASSIC_KEYS = ("ha-", "queue-mode", "queue-master-locator", "max-priority")
 
 
 def convert_policies(definitions: Definitions, resources: Resources) -> None:
-    """Add the policies. One without any known key is kept too, because it hides those of a lower priority."""
+    """Add a StorePolicy for each RabbitMQ policy and operator policy that can be converted.
+
+    A policy without any supported key is kept too, because it overrides policies of lower priority.
+    """
     for operator, policies in ((False, definitions.policies), (True, definitions.operator_policies)):
         for policy in policies:
             subject = Subject("operator policy" if operator else "policy", policy.name, policy.vhost)
@@ -40,7 +43,11 @@ def convert_policies(definitions: Definitions, resources: Resources) -> None:
 
 
 def _targets(policy: Policy, *, version_4: bool) -> list[PolicyTarget]:
-    """RabbitMQ passes over a whole policy for a queue whose type lacks one of its keys."""
+    """Return the kinds of objects (queue types or exchanges) on which a RabbitMQ policy has an effect.
+
+    These can be fewer than the policy's `apply-to` names. If a queue type does not support one of the policy's keys,
+    RabbitMQ ignores the whole policy for that type.
+    """
     stated = TARGETS.get(policy.apply_to)
     if stated is None:
         return []
@@ -50,8 +57,8 @@ def _targets(policy: Policy, *, version_4: bool) -> list[PolicyTarget]:
         PolicyTarget.QUORUM_QUEUES: (*STREAM_KEYS, *CLASSIC_KEYS),
         PolicyTarget.EXCHANGES: (),
     }
-    covered = [each for each in lacking if stated.includes(each)]
-    remaining = [each for each in covered if not any(key.startswith(lacking[each]) for key in policy.definition)]
+    covered = [target for target in lacking if stated.includes(target)]
+    remaining = [kind for kind in covered if not any(key.startswith(lacking[kind]) for key in policy.definition)]
     return [stated] if remaining == covered else remaining
 
 
@@ -72,9 +79,9 @@ def _spec(policy: Policy, target: PolicyTarget) -> Manifest:
 def _queue_fields(policy: Policy) -> Manifest:
     definition = whole_numbers(policy.definition)
     settings = {
-        each.attribute: each.value.from_argument(each.policy_key, definition[each.policy_key])
-        for each in POLICY_SETTINGS
-        if each.policy_key in definition
+        setting.attribute: setting.value.from_argument(setting.policy_key, definition[setting.policy_key])
+        for setting in POLICY_SETTINGS
+        if setting.policy_key in definition
     }
     key = None if "dead_letter_exchange" in settings else settings.pop("dead_letter_key", None)
     return to_fields(settings) | {"deadLetterKey": key, "deliveryLimit": settings.get("delivery_limit")}

@@ -16,7 +16,10 @@ THREADS = 16
 
 
 class ConnectionPool(Generic[C]):
-    """An async context manager. It keeps all connections alive, also those whose borrowers are waiting."""
+    """A pool of AMQP connections, used as an async context manager.
+
+    It sends heartbeats on all of them, including borrowed ones.
+    """
 
     def __init__(
         self, kind: Callable[[Endpoint, Listener, str], C], endpoint: Endpoint, listener: Listener, cluster_name: str
@@ -39,7 +42,7 @@ class ConnectionPool(Generic[C]):
         self._threads.shutdown(wait=False)
 
     async def run(self, function: Callable[..., T], *arguments: object) -> T:
-        """Call a method of a connection."""
+        """Run a blocking function, such as a method of a connection, in one of the pool's threads."""
         return await asyncio.get_running_loop().run_in_executor(self._threads, function, *arguments)
 
     async def borrow(self, virtual_host: str) -> C:
@@ -54,7 +57,7 @@ class ConnectionPool(Generic[C]):
         return connection
 
     async def give_back(self, connection: C) -> None:
-        """Take back a connection that has no unacknowledged messages."""
+        """Return a borrowed connection to the pool. It must have no unacknowledged messages."""
         if connection.is_open:
             self._idle.append(connection)
         if len(self._idle) > MAX_IDLE_CONNECTIONS:
@@ -67,12 +70,12 @@ class ConnectionPool(Generic[C]):
         await asyncio.gather(*(self.run(connection.close) for connection in idle))
 
     async def close_all(self) -> None:
-        """Close the borrowed connections too, which returns their messages."""
+        """Close all connections, including borrowed ones, which requeues their unacknowledged messages."""
         self._idle = []
         await asyncio.gather(*(self.run(connection.close) for connection in list(self._connections)))
 
     async def _send_heartbeats(self) -> None:
         while True:
             await asyncio.sleep(HEARTBEAT_SECONDS / 6)
-            self._connections = {each for each in self._connections if not each.is_closed}
+            self._connections = {known for known in self._connections if not known.is_closed}
             await asyncio.gather(*(self.run(connection.send_heartbeat) for connection in self._connections))

@@ -1,4 +1,7 @@
-"""Converts RabbitMQ's objects to StoreQueues and StoreExchanges. Each function returns whether that was possible."""
+"""Converts RabbitMQ's queues, exchanges and bindings to StoreQueue and StoreExchange resources.
+
+These resources cannot express everything, so each function returns whether it could convert its object.
+"""
 
 from forebay.api.model import MAX_LIST_LENGTH
 from forebay.api.queue_settings import complete, from_arguments, to_fields
@@ -7,7 +10,10 @@ from forebay.migration.rabbitmq.resources import Manifest, Resources, Subject
 
 
 def add_exchange(subject: Subject, exchange: Declaration, resources: Resources) -> bool:
-    """Add a StoreExchange."""
+    """Convert a permanent RabbitMQ exchange to a StoreExchange manifest, and add that to `resources`.
+
+    Return False if the exchange is temporary or cannot be converted.
+    """
     spec = {
         "exchangeName": exchange.name,
         "virtualHost": exchange.vhost,
@@ -22,13 +28,19 @@ def add_exchange(subject: Subject, exchange: Declaration, resources: Resources) 
 
 
 def add_queue(subject: Subject, queue: Declaration, resources: Resources) -> bool:
-    """Add a StoreQueue for a permanent queue with valid arguments."""
+    """Convert a RabbitMQ queue to a StoreQueue manifest, and add that to `resources`.
+
+    The queue must be permanent and have valid arguments. Return False if it cannot be converted.
+    """
     spec = {"queueName": queue.name, "virtualHost": queue.vhost, **to_fields(complete(from_arguments(queue.arguments)))}
     return _add(subject, "StoreQueue", spec, resources)
 
 
 def add_binding(destination: Subject, binding: Binding, resources: Resources) -> bool:
-    """Add a binding to the resource of its destination."""
+    """Add a RabbitMQ binding to the manifest of the StoreQueue or StoreExchange that is its destination.
+
+    Returns False if there is no such manifest, or if the binding cannot be added to it.
+    """
     if destination not in resources.manifests:
         return False
     entry: Manifest = {"exchange": binding.source, "routingKey": binding.routing_key}

@@ -1,4 +1,7 @@
-"""Declares in the target of a move what the messages of a queue need, and completes interrupted declarations."""
+"""Creates the queues, exchanges and bindings that the target broker needs before messages are moved.
+
+If an earlier migration was interrupted while creating them, this module finishes that work.
+"""
 
 import asyncio
 from collections.abc import Callable, Container
@@ -25,10 +28,12 @@ _Bindings = RootModel[list[Binding]]
 
 
 class Provider:
-    """A declarer of the objects that the target lacks. Methods raise like those of `Target`.
+    """Declares in the target broker the queues, exchanges and bindings that the migrated messages need.
 
-    A binding that an interruption has left out looks like one that somebody has removed on purpose. So the bindings
-    of a declaration stay on disk, in `unfinished`, until the target has them all.
+    An interrupted run can leave bindings undeclared, and the next run could not tell them from bindings that somebody
+    removed on purpose. The bindings are therefore saved on disk, in `unfinished`, until the target has all of them.
+
+    The methods raise the same errors as those of `Target`.
     """
 
     def __init__(self, survey: Survey, target: Target, unfinished: SavedMessages, warn: Callable[[str], None]) -> None:
@@ -38,10 +43,17 @@ class Provider:
         self._warn = warn
         self._with_return_route: set[str] = set()
         self._declaring = asyncio.Lock()
-        """Keeps a queue from relying on a dead-letter route that is still being declared for another."""
+        """A lock that makes the migration declare the objects for one queue at a time.
+
+        Two queues can share a dead-letter exchange. Without the lock, one queue could start to use that exchange while
+        its bindings are still being declared for the other queue.
+        """
 
     async def resume(self) -> None:
-        """Complete the declarations of earlier runs, also for queues that have no messages any more."""
+        """Create the bindings that an earlier, interrupted migration did not get to create in the target broker.
+
+        This includes the bindings of queues that have no messages to move.
+        """
         for name in filter(self._survey.selection.includes, list(self._unfinished.files)):
             try:
                 await self._complete(name)
@@ -49,7 +61,10 @@ class Provider:
                 self._warn(f"Warning: the bindings of {name!r} are incomplete: {error.message}")
 
     async def provide(self, queue: SourceQueue, existing: Container[str]) -> list[str]:
-        """Declare what a queue needs, given the queues of the target, and return the names of the new ones."""
+        """Declare in the target broker a queue and the routes that it needs, unless they exist.
+
+        `existing` has the names of the target's queues. Return the names of the queues that were created.
+        """
         survey = self._survey
         name = queue.qualified_name
         missing: dict[str, SourceQueue] = {}
@@ -64,10 +79,14 @@ class Provider:
         return list(missing)
 
     async def _provide_return_route(self, queue: SourceQueue) -> None:
-        """Messages that an earlier move has returned name that exchange, and consumers publish retries to it."""
+        """Copy to the target broker the fanout exchange that an earlier migration to RabbitMQ created for a queue.
+
+        The messages that were migrated then carry the name of that exchange, and consumers republish to it when they
+        retry a message. Nothing is declared if the source broker does not have the exchange.
+        """
         name = queue.qualified_name
         route = return_route(queue)
-        sources = {each.source for each in self._survey.routes.bindings_to(name)}
+        sources = {binding.source for binding in self._survey.routes.bindings_to(name)}
         if name not in self._with_return_route and route.exchanges[0].name in sources:
             await self._target.declare(route)
             self._with_return_route.add(name)
@@ -87,7 +106,11 @@ class Provider:
             return None
 
     async def _complete(self, name: str) -> None:
-        """Declare the saved bindings. An object that is still missing gets its own when it is declared."""
+        """Create the pending bindings that were saved on disk for the queue `name`, and delete their files.
+
+        A binding is skipped if its queue or exchange does not exist yet. It is created later, together with that queue
+        or exchange.
+        """
         for file in list(self._unfinished.files.get(name, ())):
             remedy = f"to do without these bindings, delete {file}"
             try:

@@ -13,11 +13,11 @@ from forebay.store.amqp_codec.fields import LONG
 from forebay.store.amqp_codec.frames import BODY, HEADER, METHOD, Method, content_frames, decode_method, method_frame
 from forebay.util.command_errors import CliError
 
-_ANSWERS = {LONG.pack(each) for each in (Method.BASIC_ACK, Method.BASIC_NACK, Method.BASIC_RETURN)}
+_ANSWERS = {LONG.pack(method) for method in (Method.BASIC_ACK, Method.BASIC_NACK, Method.BASIC_RETURN)}
 
 
 class RefusedError(QueueError):
-    """RabbitMQ finds a message or a declaration invalid."""
+    """RabbitMQ has refused a published message or a declaration as invalid."""
 
 
 class UnroutedError(QueueError):
@@ -25,7 +25,7 @@ class UnroutedError(QueueError):
 
 
 class _Confirms:
-    """Collects RabbitMQ's answers to the messages of one channel."""
+    """Collects RabbitMQ's publisher confirms and returns for one channel."""
 
     def __init__(self) -> None:
         self.waiting: set[int] = set()
@@ -33,14 +33,14 @@ class _Confirms:
         self.has_returns = False
 
     def feed(self, kind: int, payload: bytes) -> bool:
-        """Handle a frame, and return whether it belonged to an answer."""
+        """Handle an AMQP frame, and return whether it was part of a publisher confirm or returned message."""
         if kind != METHOD or payload[: LONG.size] not in _ANSWERS:
             return kind in (HEADER, BODY)  # the content of a returned message
         method, (tag, is_multiple, *_) = decode_method(payload)
         if method is Method.BASIC_RETURN:
             self.has_returns = True
             return True
-        answered = {each for each in self.waiting if each <= tag} if is_multiple else {tag}
+        answered = {sent for sent in self.waiting if sent <= tag} if is_multiple else {tag}
         self.waiting -= answered
         if method is Method.BASIC_NACK:
             self.refused |= answered
@@ -57,24 +57,27 @@ class TargetConnection(BrokerConnection):
         super().__init__(endpoint, listener, virtual_host, self._confirms)
 
     def declare(self, declarations: Declarations) -> None:
-        """Create objects of its virtual host."""
+        """Declare exchanges, queues and bindings in the connection's virtual host."""
         channel = self._channel
         with self._guarded():
-            for each in declarations.exchanges:
+            for exchange in declarations.exchanges:
                 # The library's method has no parameter for an internal exchange.
-                flags = False, each.durable, each.auto_delete, each.internal, False
-                fields = 0, each.name, each.type, *flags, each.arguments
+                flags = False, exchange.durable, exchange.auto_delete, exchange.internal, False
+                fields = 0, exchange.name, exchange.type, *flags, exchange.arguments
                 channel.send_method(amqp.spec.Exchange.Declare, "BssbbbbbF", fields, wait=amqp.spec.Exchange.DeclareOk)
-            for each in declarations.queues:
+            for queue in declarations.queues:
                 channel.queue_declare(
-                    each.name, durable=each.durable, auto_delete=each.auto_delete, arguments=each.arguments
+                    queue.name, durable=queue.durable, auto_delete=queue.auto_delete, arguments=queue.arguments
                 )
             for binding in declarations.bindings:
                 bind = channel.queue_bind if binding.destination_type == "queue" else channel.exchange_bind
                 bind(binding.destination, binding.source, binding.routing_key, arguments=binding.arguments)
 
     def publish(self, messages: Sequence[pb.Message]) -> list[bool]:
-        """Return whether RabbitMQ has accepted each message. Their `exchange` is a name within the virtual host."""
+        """Publish messages to RabbitMQ, wait for its confirms, and return for each message whether it was accepted.
+
+        The `exchange` field of each message must be a plain exchange name, without a virtual host prefix.
+        """
         confirms = self._confirms
         with self._guarded():
             if not self._is_confirming:
@@ -84,7 +87,7 @@ class TargetConnection(BrokerConnection):
             confirms.waiting = set(tags)
             confirms.refused = set()
             confirms.has_returns = False
-            self._client.sock.sendall(b"".join(frame for each in messages for frame in self._frames(each)))
+            self._client.sock.sendall(b"".join(frame for message in messages for frame in self._frames(message)))
             while confirms.waiting:
                 self._client.blocking_read()
         if confirms.has_returns:

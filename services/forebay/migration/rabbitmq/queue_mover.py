@@ -1,4 +1,8 @@
-"""Moves the messages of one queue in order: takes a batch, has the target confirm it, and only then acknowledges it."""
+"""Moves the messages of one queue from the source broker to the target broker, in order.
+
+It consumes a batch from the source, publishes it to the target, and acknowledges it in the source only after the target
+has confirmed it.
+"""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -24,41 +28,45 @@ from forebay.runtime.errors import NotFoundError, ServiceError
 from forebay.util.command_errors import UnreachableError
 
 MAX_REJECTED = 1000
-"""Messages of a queue that the target may refuse for good before the queue is given up."""
+"""Number of a queue's messages that the target may reject permanently before the move of that queue is abandoned."""
 RETRY_SECONDS = 0.5
 
 
 @dataclass(frozen=True)
 class Shared:
-    """What the movers of all queues have in common."""
+    """The connections, limits and settings that the movers of all queues share."""
 
     pool: ConnectionPool[SourceConnection]
     slots: asyncio.Semaphore
-    """Limits the batches in memory."""
+    """A semaphore that limits the number of batches in memory."""
     stopping: asyncio.Event
     clock: Clock
     retry_seconds: float
     duplicates: Path
     saved: SavedMessages
     warn: Callable[[str], None]
-    """Shows a line to the user."""
+    """A callback that shows a line to the user."""
     direction: Direction = FORWARD
 
     async def pause(self, seconds: float) -> None:
-        """Wait, unless the run is stopping."""
+        """Sleep for `seconds`, or return early if the migration is told to stop."""
         with suppress(TimeoutError):
             async with asyncio.timeout(seconds):
                 await self.stopping.wait()
 
 
 class GivenUpError(Exception):
-    """The queue cannot move in this run."""
+    """The migration has stopped trying to move one queue's messages for the rest of this run."""
 
 
 class QueueMover:
-    """A message that the target refuses stays unacknowledged, since each return would use up its delivery limit.
+    """Moves the messages of one queue from the source broker to the target broker, in order.
 
-    One that is at that limit would not survive a return, so it is saved on disk until the target has confirmed it.
+    A message that the target refuses is kept unacknowledged in the source. It is not requeued, because each requeue
+    counts toward the queue's delivery limit.
+
+    If a message has already reached that limit, the source would discard it on the next requeue. Such a message is
+    therefore saved on disk until the target has confirmed it.
     """
 
     def __init__(self, queue: SourceQueue, counts: QueueCounts, writer: Writer, shared: Shared) -> None:
@@ -66,44 +74,68 @@ class QueueMover:
         self.counts = counts
         self.has_given_up = False
         self.rejected = 0
-        """Number of messages that it holds because the target will never accept them."""
+        """Number of messages that the target broker has rejected permanently.
+
+        They stay unacknowledged in the source broker.
+        """
         self.rejection = ""
-        """Describes the first of those."""
+        """An error text that identifies the first message that the target broker has rejected, and gives the reason."""
         self._writer = writer
         self._shared = shared
         self._connection: SourceConnection | None = None
         self._pending: dict[int, Delivery] = {}
-        """The messages without a final outcome, by their number."""
+        """The consumed messages that the target has neither stored nor rejected yet, by sequence number."""
         self._files: dict[int, Path] = {}
-        """Where those of them that are at their delivery limit are saved."""
+        """The files in which messages in flight are saved on disk, by the messages' sequence numbers.
+
+        A message is saved if it has reached its delivery limit, because the source broker would discard it instead of
+        requeuing it.
+        """
         self._refused_files: set[Path] = set()
         self._stored_tags: list[int] = []
         self._consumers = 0
-        """Number of consumers that it has started."""
+        """Number of AMQP consumers that this object has started on the source queue."""
         self._holding: set[int] = set()
-        """The numbers of those with rejected messages."""
+        """Identifies this mover's AMQP consumers that still have unacknowledged messages in the source broker.
+
+        Those are the messages that the target broker has rejected. A consumer is identified by the value of
+        `_consumers` when it was started.
+        """
         self._is_checked = False
-        """Whether the target is known to have the queue, so that messages are not taken only to be returned."""
+        """Whether the mover has checked that the queue exists in the target broker.
+
+        It checks this before it consumes anything, because it would otherwise have to requeue the messages.
+        """
         self._previous_count = 0
         self._average_bytes = 0
 
     @property
     def own_consumers(self) -> int:
-        """How many of the consumers that the source reports between two batches are its own."""
+        """Number of this mover's cancelled consumers that the source broker still includes in its consumer count.
+
+        A quorum queue counts a cancelled consumer for as long as it has unacknowledged messages. For other queue types,
+        the result is 0.
+        """
         return len(self._holding) if self.queue.type == "quorum" else 0
 
     @property
     def waiting_files(self) -> list[Path]:
-        """Between two moves: the saved messages that the target may still accept."""
-        return [each for each in self._shared.saved.files.get(self.counts.queue, ()) if each not in self._refused_files]
+        """The files of the messages that were saved on disk and still have to be sent to the target broker.
+
+        Messages that the target has rejected are left out. Do not read this while `move` is running.
+        """
+        return [file for file in self._shared.saved.files.get(self.counts.queue, ()) if file not in self._refused_files]
 
     @property
     def saved_rejection(self) -> str:
-        """Why the target refuses a saved message; empty if it has refused none."""
+        """The target broker's reason for rejecting a message that the migration has saved on disk.
+
+        It is empty if no saved message was rejected.
+        """
         return self.rejection if self._refused_files else ""
 
     async def move(self, count: int) -> None:
-        """Move about this many messages. Raises `UnreachableError` if the source fails; it can then be repeated."""
+        """Move about `count` messages. Raises `UnreachableError` if the source fails; the call can then be repeated."""
         self._note_problem("")
         try:
             if not self._is_checked:
@@ -130,12 +162,16 @@ class QueueMover:
             self.give_up(str(error))
 
     def give_up(self, problem: str) -> None:
-        """Leave the queue's messages for a later run."""
+        """Stop moving this queue's messages in this run, and record `problem` as the reason."""
         self.has_given_up = True
         self.counts.problem = problem
 
     async def _move_saved(self, file: Path) -> None:
-        """Send a message that the source has discarded. It was ahead of those that are still there."""
+        """Send to the target broker one message that was saved in a file instead of being left in the source queue.
+
+        A message is saved like this if it has reached its delivery limit, because the source broker would discard it.
+        Saved messages are sent first, because they are older than those still in the source queue.
+        """
         shared = self._shared
         content = shared.saved.read(file)
         contents = dict.fromkeys(self._writer.number(1), content)
@@ -154,7 +190,7 @@ class QueueMover:
         self.counts.possible_duplicates += 1
 
     async def _move_batch(self, wanted: int) -> bool:
-        """Return whether to continue."""
+        """Move one batch of up to `wanted` messages, and return whether to continue with another."""
         shared = self._shared
         async with shared.slots:
             is_unfinished = self._connection is not None and self._connection.is_consuming
@@ -178,7 +214,7 @@ class QueueMover:
         return has_taken
 
     async def _take(self, wanted: int) -> bool:
-        """Fill `_pending`, and return whether there were messages."""
+        """Consume the next batch into `_pending`, and return whether there were messages."""
         pool = self._shared.pool
         self._connection = connection = self._connection or await pool.borrow(self.queue.vhost)
         count = 0
@@ -198,8 +234,8 @@ class QueueMover:
         self._pending = dict(zip(self._writer.number(len(deliveries)), deliveries, strict=True))
         self._save_last_attempts()
         self._previous_count = len(deliveries)
-        self._average_bytes = sum(len(each.content) for each in deliveries) // len(deliveries)
-        if redelivered := [_parse(each.content) for each in deliveries if each.redelivered]:
+        self._average_bytes = sum(len(taken.content) for taken in deliveries) // len(deliveries)
+        if redelivered := [_parse(taken.content) for taken in deliveries if taken.redelivered]:
             record_duplicates(self._shared.duplicates, self.counts.queue, redelivered)
         return True
 
@@ -240,16 +276,19 @@ class QueueMover:
         return outcome
 
     def _count_repeated(self, deliveries: Sequence[Delivery]) -> None:
-        """The redelivered ones are possible duplicates already."""
-        if messages := [_parse(each.content) for each in deliveries if not each.redelivered]:
+        """Record messages that were sent to the target broker more than once as possible duplicates.
+
+        Messages with the AMQP `redelivered` flag are skipped, because they have been recorded for that reason already.
+        """
+        if messages := [_parse(sent.content) for sent in deliveries if not sent.redelivered]:
             record_duplicates(self._shared.duplicates, self.counts.queue, messages)
             self.counts.possible_duplicates += len(messages)
 
     def _count_stored(self, deliveries: Sequence[Delivery]) -> None:
-        self._stored_tags += [each.tag for each in deliveries]
+        self._stored_tags += [delivery.tag for delivery in deliveries]
         self.counts.moved += len(deliveries)
         self.counts.left = max(0, self.counts.left - len(deliveries))
-        self.counts.possible_duplicates += sum(each.redelivered for each in deliveries)
+        self.counts.possible_duplicates += sum(delivery.redelivered for delivery in deliveries)
 
     def _reject(self, delivery: Delivery, reason: str) -> None:
         if not self.rejected:
@@ -284,7 +323,11 @@ class QueueMover:
             await self._shared.pool.give_back(connection)
 
     async def disconnect(self) -> None:
-        """Return the messages that are not stored, and wait until the source counts them again."""
+        """Close the connection to the source broker, which requeues the messages that the target has not stored.
+
+        The stored messages are acknowledged first. Afterward, wait until the source queue reports the requeued messages
+        as ready.
+        """
         pool = self._shared.pool
         connection = self._connection
         tags = self._stored_tags

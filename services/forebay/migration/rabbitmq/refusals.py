@@ -1,6 +1,7 @@
-"""Predicts which declarations RabbitMQ refuses, for the plan of a move back. No I/O.
+"""Predicts which declarations RabbitMQ would refuse in a migration from a Store back to RabbitMQ. No I/O.
 
-A plan changes nothing, so it cannot try them. A move does not use these rules: it asks RabbitMQ.
+Only a dry run uses these rules, because it must not declare anything. A real migration sends the declarations to
+RabbitMQ instead.
 """
 
 from collections.abc import Container
@@ -18,11 +19,17 @@ _QUORUM = (
     "x-max-in-memory-bytes",
 )
 FOREIGN_ARGUMENTS = {"classic": {*_QUORUM, *_STREAM}, "quorum": {*_CLASSIC, *_STREAM}}
-"""By queue type. RabbitMQ ignores an unknown argument, but refuses one that belongs to another type."""
+"""The queue arguments that RabbitMQ refuses, by queue type, because they belong to another type.
+
+It ignores unknown arguments.
+"""
 
 
 def first_refusal(declarations: Declarations, rabbitmq: Definitions, exchange_types: Container[str]) -> str:
-    """Return what RabbitMQ would refuse, with the remedy; empty if it would accept all."""
+    """Return an error text, with a remedy, for the first of the declarations that RabbitMQ would refuse.
+
+    Returns an empty string if RabbitMQ would accept them all.
+    """
     for exchange in declarations.exchanges:
         if exchange.type not in exchange_types:
             return f"RabbitMQ lacks the type {exchange.type} of the exchange {exchange.name!r}: enable its plugin"

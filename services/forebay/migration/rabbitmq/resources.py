@@ -1,4 +1,7 @@
-"""Collects the manifests of an import, with valid names, and the notes on what they lack."""
+"""Collects the manifests that are generated from RabbitMQ's definitions, and gives them valid names.
+
+It also collects the reports of the settings that could not be converted.
+"""
 
 import hashlib
 import re
@@ -12,11 +15,14 @@ Manifest = dict[str, Any]
 DEFAULT_STORE = "main"
 MAX_STEM_LENGTH = 50
 MAX_LIMIT = 10_000_000
-"""No Store reaches a higher limit."""
+"""The largest value of a RabbitMQ user or virtual host limit that is imported.
+
+A larger limit is left out, because no Store would ever reach it.
+"""
 
 
 class Subject(NamedTuple):
-    """Identifies an object of RabbitMQ."""
+    """Identifies an object in RabbitMQ, such as a queue, user or policy, by its kind, name and virtual host."""
 
     kind: str
     name: str
@@ -26,7 +32,11 @@ class Subject(NamedTuple):
         return f"{self.kind} {qualify(self.vhost, self.name)}"
 
     def resource_name(self, store: str = DEFAULT_STORE) -> str:
-        """Return a Kubernetes name that differs between Stores, and stays the same in a later import."""
+        """Return the name of the Kubernetes resource that represents this RabbitMQ object in the Store `store`.
+
+        The same object always gets the same name, so that a later import updates the same resource. The name is
+        different for each Store.
+        """
         qualified = ("" if store == DEFAULT_STORE else f"{store}\0") + qualify(self.vhost, self.name)
         if self.kind.endswith(" policy"):  # Policies of different kinds can have the same name.
             qualified += f"\0{self.kind}"
@@ -41,25 +51,28 @@ def make_manifest(kind: str, name: str, spec: Manifest) -> Manifest:
 
 
 class Resources:
-    """The result of an import."""
+    """The manifests generated from RabbitMQ's definitions, with reports of the settings that were not converted."""
 
     def __init__(self, store: str) -> None:
         self.store = store
         self.manifests: dict[Subject, Manifest] = {}
         self.secrets: list[Manifest] = []
         self.notes: list[tuple[str, str, str]] = []
-        """The object, its setting, and the reason."""
+        """The notes on what was dropped or changed, as (object, setting, reason)."""
 
     def note(self, subject: object, setting: str, reason: str) -> None:
         """Record that a setting was dropped or changed."""
         self.notes.append((str(subject), setting, reason))
 
     def skip(self, subject: object, reason: str) -> None:
-        """Record that a whole object was left out."""
+        """Add a note that a RabbitMQ object, such as a user or a queue, was not imported."""
         self.note(subject, "(skipped)", reason)
 
     def limits(self, subject: object, stated: dict[str, Any], fields: dict[str, str]) -> Manifest:
-        """Convert the limits of a user or virtual host, given the field for each key. A negative one means none."""
+        """Convert the RabbitMQ limits of a user or virtual host to the fields of a Forebay spec.
+
+        `fields` maps each RabbitMQ key to its field name. A negative value means no limit.
+        """
         found = {}
         for key, value in stated.items():
             if key not in fields or type(value) is not int:
@@ -69,11 +82,14 @@ class Resources:
         return found
 
     def problem(self, kind: str, spec: Manifest) -> str:
-        """Return why the Store, or a resource of it, cannot have a spec; empty if it can."""
+        """Validate a spec for a resource of this kind, and return the violations, or "" if it is valid."""
         return "; ".join(map(str, read_object(self._manifest(kind, self.store, spec)).violations))
 
     def add(self, subject: Subject, kind: str, spec: Manifest) -> bool:
-        """Add a resource of the Store, or skip it and return False."""
+        """Add a manifest for a RabbitMQ object, and return True.
+
+        If the spec is invalid or the object already has a manifest, record that it was skipped and return False.
+        """
         if problem := "only its first entry counts" if subject in self.manifests else self.problem(kind, spec):
             self.skip(subject, problem)
         else:

@@ -1,15 +1,19 @@
-"""RabbitMQ as the target of a move: the way back from a Store.
+"""Publishes messages to RabbitMQ, for a migration from a Store back to RabbitMQ.
 
-RabbitMQ does not recognize a message that is sent again, so the writer avoids attempts whose outcome is unknown:
+RabbitMQ does not deduplicate resent messages, so the writer avoids attempts whose outcome would be unknown:
 
-- A refusal closes the channel, and costs the confirms of other messages. So a message that may be refused goes alone:
-  one that is larger than any before, has a new `user_id`, or is for a queue that rejects publishes when it is full.
-- After a lost connection, the unconfirmed messages are sent again and reported as repeated. That waits while RabbitMQ
-  has an alarm, because a blocked connection keeps its messages for later, and each attempt would add duplicates.
-- A full queue is retried, and no later message overtakes the refused one. With `reject-publish-dlx` it is an error
-  instead, because each attempt would dead-letter another copy.
-- A queue that drops its oldest messages still confirms. `expected` reveals such drops while it has no consumers.
-- Nothing is sent if RabbitMQ would refuse the retries that the queue's consumers publish; see `refused_retries`.
+- When RabbitMQ refuses a message, it closes the channel, and the confirms of other messages are lost. A message that
+  may be refused is therefore sent alone. That applies if it is larger than any earlier one, has a new `user_id`, or is
+  for a queue that rejects publishes when it is full.
+- After a lost connection, the unconfirmed messages are resent and reported as possible duplicates. The writer does not
+  resend while RabbitMQ has an alarm. RabbitMQ processes the messages of a blocked connection later, so each attempt
+  would add duplicates.
+- If the queue is full, the writer retries the refused message before it sends any later one. With `reject-publish-dlx`,
+  it reports an error instead, because each attempt would dead-letter another copy.
+- A full queue that drops its oldest messages still confirms new ones. To detect such drops in a queue without
+  consumers, its depth is compared with the count in `RabbitMqTarget.expected`.
+- Nothing is sent if the queue's consumers would lack the permission to republish a migrated message for a retry. See
+  `refused_retries`.
 """
 
 import re
@@ -47,16 +51,23 @@ ALARM = "RabbitMQ has a memory or disk alarm"
 
 
 class RabbitMqTarget:
-    """A `Target` that uses AMQP and the management API."""
+    """RabbitMQ as the broker that receives migrated messages, accessed through AMQP and the management API."""
 
     def __init__(self, api: ManagementApi, pool: ConnectionPool[TargetConnection]) -> None:
         self.api = api
         self.expected: dict[str, int] = {}
-        """How many messages each queue without consumers should hold. RabbitMQ does not count those that it drops."""
+        """The number of messages that each RabbitMQ queue without consumers should now hold.
+
+        A lower depth reveals dropped messages, which RabbitMQ itself does not count.
+        """
         self._pool = pool
 
     async def queues(self, counted: Collection[str] = ()) -> dict[str, TargetQueue]:
-        """See `Target`."""
+        """Return the state of all RabbitMQ queues, by name.
+
+        The message counts come from the management API, and can be a few seconds old. For the queues named in
+        `counted`, exact counts are fetched over AMQP.
+        """
         found = {}
         for queue in await self.api.queues():
             name = queue.qualified_name
@@ -70,22 +81,26 @@ class RabbitMqTarget:
         return found
 
     async def exchanges(self) -> set[str]:
-        """See `Target`."""
-        return {qualify(each.vhost, each.name) for each in await self.api.exchanges()}
+        """Return the qualified names of all exchanges."""
+        return {qualify(exchange.vhost, exchange.name) for exchange in await self.api.exchanges()}
 
     async def declare(self, declarations: Declarations) -> None:
-        """See `Target`."""
+        """Declare objects in RabbitMQ, without the queue arguments that only a Store knows."""
         for queue in declarations.queues:
             queue.arguments = {
-                key: each for key, each in queue.arguments.items() if not key.startswith(STORE_ARGUMENTS)
+                key: value for key, value in queue.arguments.items() if not key.startswith(STORE_ARGUMENTS)
             }
         await self.call(declarations.virtual_host, TargetConnection.declare, declarations)
 
     async def foresee_refusals(self, survey: Survey, queues: Container[str], overview: Overview) -> None:
-        """Set the problem of each queue that a move could not reach or declare, given RabbitMQ's `queues`."""
+        """For a dry run, predict which queues could not be moved to RabbitMQ, and record the reasons in `survey`.
+
+        A queue cannot be moved if its virtual host is inaccessible, or if RabbitMQ would refuse a declaration that it
+        needs. `queues` has the names of the queues that already exist in RabbitMQ.
+        """
         definitions = read_definitions(await self.api.definitions())
         exchanges = await self.exchanges()
-        exchange_types = {each.name for each in overview.exchange_types}
+        exchange_types = {kind.name for kind in overview.exchange_types}
         hosts: dict[str, str] = {}
         for name, counts in survey.counts.items():
             if counts.problem or not counts.left:
@@ -105,11 +120,11 @@ class RabbitMqTarget:
         return ""
 
     def writer(self, queue: SourceQueue) -> Writer:
-        """See `Target`."""
+        """Return a writer for RabbitMQ's queue of the same name."""
         return RabbitMqWriter(self, queue)
 
     async def call(self, virtual_host: str, method: Callable[..., T], *arguments: object) -> T:
-        """Call a method of `TargetConnection`."""
+        """Run a blocking `TargetConnection` method on a pooled connection to a virtual host of RabbitMQ."""
         try:
             connection = await self._pool.borrow(virtual_host)
             result = await self._pool.run(method, connection, *arguments)
@@ -121,10 +136,13 @@ class RabbitMqTarget:
 
 
 class RabbitMqWriter(Writer):
-    """A writer for one queue of RabbitMQ.
+    """Publishes migrated messages to one RabbitMQ queue, through a fanout exchange created for that queue.
 
-    A message's own exchange would route it to other queues again, and the default exchange would replace its key. So
-    the queue gets a fanout exchange of its own. That stays, since a consumer may publish a retry to it.
+    A message's original exchange cannot be used, because it would route the message to other queues a second time. The
+    default exchange is used only for messages that were published to this queue through it, because the routing key of
+    the others would have to be replaced by the queue's name.
+
+    The fanout exchange is kept after the migration, because a consumer may republish a message to it for a retry.
     """
 
     def __init__(self, target: RabbitMqTarget, queue: SourceQueue) -> None:
@@ -134,15 +152,23 @@ class RabbitMqWriter(Writer):
         self._exchange = return_exchange(queue.name)
         self._has_exchange = False
         self._replaceable = {"", self._exchange}
-        """The exchanges whose publishers are known to be allowed to use the queue's own."""
+        """The original exchanges of migrated messages that have already passed the check in `refused_retries`.
+
+        This writer publishes through its own exchange instead of the original one. The check ensures that consumers who
+        may publish to the original exchange may also publish to the writer's exchange.
+        """
         self._sent: set[int] = set()
-        """The numbers of the messages that RabbitMQ may have from an attempt without an outcome."""
+        """The sequence numbers of the messages that were sent without an answer, which RabbitMQ may have stored."""
         self._was_full = False
         self._accepted_bytes = 0
         self._accepted_users: set[bytes | None] = {None}
 
     async def check(self) -> None:
-        """See `Writer`."""
+        """Check that the RabbitMQ queue is accessible.
+
+        If the queue has no consumers, also record its current number of messages, so that dropped messages can be
+        detected later.
+        """
         self._has_exchange = False
         with suppress(UnreachableError):
             depth = await self._target.call(self._queue.vhost, TargetConnection.depth, self._queue.name)
@@ -152,7 +178,7 @@ class RabbitMqWriter(Writer):
                 self._target.expected.setdefault(self._queue.qualified_name, depth.ready)
 
     async def send(self, contents: dict[int, bytes], on_wait: Callable[[str], None]) -> Outcome:
-        """See `Writer`."""
+        """Publish serialized messages to the queue in RabbitMQ, in order, and return the outcome."""
         if self._was_full and self._queue.setting("overflow") == "reject-publish-dlx":
             raise FailedPreconditionError(f"{FULL}. It has dead-lettered a copy of the message that it refused")
         self._sent &= contents.keys()
@@ -186,7 +212,11 @@ class RabbitMqWriter(Writer):
         message.exchange = "" if is_addressed and not has_copies else self._exchange
 
     def _parts(self, messages: dict[int, pb.Message]) -> Iterator[dict[int, pb.Message]]:
-        """Send alone each message that RabbitMQ may refuse, because a refusal also costs the confirms of others."""
+        """Split messages into batches, putting each message that RabbitMQ may refuse into a batch of its own.
+
+        RabbitMQ closes the channel if it refuses a message's size or user ID, which would lose the confirms of the
+        other messages in the same batch. A full queue refuses a message with a nack instead, and sending stops there.
+        """
         may_be_full = self._queue.setting("overflow") not in (None, "drop-head")
         part: dict[int, pb.Message] = {}
         for number, message in messages.items():
@@ -200,7 +230,7 @@ class RabbitMqWriter(Writer):
 
     async def _send_part(self, part: dict[int, pb.Message], outcome: Outcome) -> None:
         host = self._queue.vhost
-        if not self._has_exchange and any(each.exchange for each in part.values()):
+        if not self._has_exchange and any(message.exchange for message in part.values()):
             await self._target.call(host, TargetConnection.declare, return_route(self._queue))
             self._has_exchange = True
         self._sent.update(part)
@@ -225,15 +255,22 @@ class RabbitMqWriter(Writer):
 
 
 def refused_retries(queue: SourceQueue, exchanges: Collection[str], permissions: Iterable[Permission]) -> str:
-    """Name the consumers that may publish a retry to one of these exchanges, but not to the one that replaces them."""
+    """Return an error text if a queue's consumers could no longer retry messages after a migration to RabbitMQ.
+
+    A consumer may retry a message by republishing it to the exchange that it came from. Migrated messages come from a
+    new exchange, which the migration creates for the queue.
+
+    The text names the users who may read the queue and write to one of the original `exchanges`, but may not write to
+    the new exchange. It is empty if there are no such users.
+    """
     own = return_exchange(queue.name)
     users = sorted(
-        each.user
-        for each in permissions
-        if each.vhost == queue.vhost
-        and _allows(each.read, queue.name)
-        and any(_allows(each.write, exchange) for exchange in exchanges)
-        and not _allows(each.write, own)
+        grant.user
+        for grant in permissions
+        if grant.vhost == queue.vhost
+        and _allows(grant.read, queue.name)
+        and any(_allows(grant.write, exchange) for exchange in exchanges)
+        and not _allows(grant.write, own)
     )
     if not users:
         return ""

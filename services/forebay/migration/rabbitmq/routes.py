@@ -1,4 +1,4 @@
-"""Follows the exchanges and bindings of the broker that messages leave. No I/O."""
+"""Works out where the source broker of a migration routes messages, from its exchanges and bindings. No I/O."""
 
 from collections import defaultdict
 from collections.abc import Iterator
@@ -9,11 +9,11 @@ from forebay.util.qualified_names import qualify
 
 
 class Routes:
-    """An index of the definitions by qualified name."""
+    """An index of a broker's exchanges and bindings by qualified name, for following routes."""
 
     def __init__(self, definitions: Definitions) -> None:
         self.definitions = definitions
-        self.exchanges = {qualify(each.vhost, each.name): each for each in definitions.exchanges}
+        self.exchanges = {qualify(entry.vhost, entry.name): entry for entry in definitions.exchanges}
         self._from_exchange: dict[str, list[Binding]] = defaultdict(list)
         self._to_queue: dict[str, list[Binding]] = defaultdict(list)
         for binding in definitions.bindings:
@@ -26,7 +26,10 @@ class Routes:
         return self._to_queue.get(queue, [])
 
     def dead_letter_bindings(self, queue: SourceQueue) -> Iterator[Binding]:
-        """Yield the bindings that its dead letters may pass, also that of the default exchange."""
+        """Yield the bindings through which a queue's dead-lettered messages may be routed.
+
+        This includes the implicit binding of the default exchange.
+        """
         exchange = queue.setting("dead-letter-exchange")
         key = queue.setting("dead-letter-routing-key")
         if not isinstance(exchange, str):
@@ -43,17 +46,23 @@ class Routes:
                     waiting.append(binding.destination)
 
     def dead_letter_targets(self, queue: SourceQueue) -> list[str]:
-        """Return the queues that may get its dead letters."""
+        """Return the queues that may receive a queue's dead letters."""
         bindings = self.dead_letter_bindings(queue)
-        return [qualify(each.vhost, each.destination) for each in bindings if each.destination_type == "queue"]
+        return [qualify(link.vhost, link.destination) for link in bindings if link.destination_type == "queue"]
 
     def retry_targets(self, queue: SourceQueue) -> list[str]:
-        """Return the queues for which this one delays messages."""
+        """Return the queues that receive a delay queue's messages when their delay is over.
+
+        A delay queue is one with a TTL and a dead-letter exchange. For any other queue, the result is empty.
+        """
         return self.dead_letter_targets(queue) if queue.delays_messages else []
 
     def _matching(self, host: str, exchange: str, key: object) -> list[Binding]:
-        """Only a direct exchange is known to ignore some of its bindings."""
+        """Return the bindings of an exchange that a message with this routing key might follow.
+
+        They are filtered by the key only for a direct exchange.
+        """
         name = qualify(host, exchange)
         is_direct = exchange == "amq.direct" or (name in self.exchanges and self.exchanges[name].type == "direct")
         bindings = self._from_exchange.get(name, [])
-        return [each for each in bindings if each.routing_key == key] if is_direct and key is not None else bindings
+        return [link for link in bindings if link.routing_key == key] if is_direct and key is not None else bindings

@@ -19,19 +19,29 @@ from forebay.util.qualified_names import split
 
 
 class Selection(NamedTuple):
-    """The queues to move. An empty field allows all."""
+    """The virtual hosts and name patterns that select the queues to migrate.
+
+    An empty list does not restrict the selection.
+    """
 
     virtual_hosts: Sequence[str] = ()
     patterns: Sequence[str] = ()
 
     def includes(self, name: str) -> bool:
-        """Return whether a queue is selected, given its qualified name."""
+        """Return whether a queue is selected for migration.
+
+        `name` is the queue's name, prefixed with its virtual host unless that is `/`.
+        """
         is_in_host = not self.virtual_hosts or split(name)[0] in self.virtual_hosts
         return is_in_host and (not self.patterns or any(_matches(name, pattern) for pattern in self.patterns))
 
 
 class Survey:
-    """The management API lists the queues, and AMQP gives their exact depths. Methods raise `UnreachableError`."""
+    """Keeps track of the source broker's queues and their message counts during a migration.
+
+    The list of queues comes from the management API, and the exact counts come from AMQP. Methods raise
+    `UnreachableError`.
+    """
 
     def __init__(
         self,
@@ -44,9 +54,9 @@ class Survey:
         self.queues: dict[str, SourceQueue] = {}
         """All queues, also those that are not selected, by qualified name."""
         self.counts: dict[str, QueueCounts] = {}
-        """Those of each selected queue that has been seen."""
+        """The message counts of each selected queue that has been seen, by qualified name."""
         self.ready: dict[str, int] = {}
-        """Ready messages of the queues that could be asked."""
+        """Number of ready messages in each queue that could be queried, by qualified name."""
         self.consumers: dict[str, int] = {}
         self.routes = Routes(definitions)
         self.selection = selection
@@ -57,20 +67,23 @@ class Survey:
         self._reading_routes = asyncio.Lock()
 
     async def list_queues(self) -> None:
-        """Update `queues`."""
-        self.queues = {each.qualified_name: each for each in await self._api.queues()}
+        """Reload `queues` from the management API."""
+        self.queues = {queue.qualified_name: queue for queue in await self._api.queues()}
         self._has_current_routes = False
 
     async def update_routes(self) -> None:
-        """Make `routes` at least as new as `queues`."""
+        """Reload the source broker's exchanges and bindings into `routes`, if they are older than `queues`."""
         async with self._reading_routes:
             if not self._has_current_routes:
                 self.routes = Routes(read_definitions(await self._api.definitions()))
                 self._has_current_routes = True
 
     def check_selection(self) -> None:
-        """Raise `InputError` for an unknown virtual host, or a pattern that selects nothing."""
-        known = sorted({each.name for each in self.routes.definitions.vhosts})
+        """Check the options `--virtual-host` and `--queue` against the source broker.
+
+        Raises `InputError` if a virtual host does not exist, or a pattern matches no queue.
+        """
+        known = sorted({vhost.name for vhost in self.routes.definitions.vhosts})
         for host in self.selection.virtual_hosts:
             if host not in known:
                 problem = f"--virtual-host {host!r} does not exist in {self._direction.source.name}"
@@ -86,7 +99,10 @@ class Survey:
         busy: Container[str] = (),
         own_consumers: Mapping[str, int] | None = None,
     ) -> list[str]:
-        """Update the counts of all queues but the `busy` ones, and return those that have messages to move."""
+        """Refresh the message counts of the source queues that are selected for migration.
+
+        The queues named in `busy` are skipped. Returns the names of the queues whose messages can be moved now.
+        """
         selected = {name: queue for name, queue in self.queues.items() if self.selection.includes(name)}
         targets = {name for queue in selected.values() for name in self.routes.retry_targets(queue)}
         needed = selected.keys() | targets
@@ -117,7 +133,10 @@ class Survey:
         return movable
 
     def unused_queues(self) -> set[str]:
-        """Return the empty queues with `x-expires`, which would never expire if they were asked all the time."""
+        """Return the names of the source queues that are empty and have an `x-expires` timeout.
+
+        The migration avoids polling these queues. Each query counts as a use, and would keep them from expiring.
+        """
         return {
             name
             for name, queue in self.queues.items()
@@ -128,7 +147,10 @@ class Survey:
         }
 
     async def _ask_all(self, queues: dict[str, SourceQueue]) -> dict[str, str]:
-        """Update `ready` and `consumers`, and return the problems by queue."""
+        """Update `ready` and `consumers` by asking the source broker about each readable queue.
+
+        Return an error text for each queue that could not be queried.
+        """
         problems: dict[str, str] = {}
         closed_hosts: dict[str, str] = {}
         for name, queue in queues.items():

@@ -1,4 +1,4 @@
-"""The broker that gets the messages of a move: its interface, and the implementation for a Store."""
+"""Defines `Target`, the interface to the broker that receives migrated messages, and implements it for a Store."""
 
 from collections.abc import Collection
 from typing import NamedTuple, Protocol
@@ -14,19 +14,29 @@ from forebay.util.queue_depth import total_messages
 
 
 class TargetQueue(NamedTuple):
-    """The state of a queue that gets messages."""
+    """The consumer and message counts of a queue in the broker that receives the migrated messages."""
 
     consumers: int
     messages: int
     discarded: int = 0
-    """A counter of the messages that have expired or exceeded its limit; 0 if the broker does not tell."""
+    """Total messages that the queue has discarded because they expired or exceeded its length limit.
+
+    It is 0 if the broker does not report this.
+    """
 
 
 class Target(Protocol):
-    """Names are qualified. Methods raise `UnreachableError` or one of `TEMPORARY_ERRORS` while the broker is down."""
+    """The interface to the broker that receives the migrated messages.
+
+    Queue and exchange names are prefixed with their virtual host, unless that is `/`. Methods raise `UnreachableError`
+    or one of `TEMPORARY_ERRORS` while the broker is down.
+    """
 
     async def queues(self, counted: Collection[str] = ()) -> dict[str, TargetQueue]:
-        """Return all queues. The numbers of those that are not `counted` may be some seconds old."""
+        """Return the state of all queues of the target broker, by name.
+
+        The queues in `counted` have exact counts. The counts of other queues may be some seconds old.
+        """
         ...
 
     async def exchanges(self) -> set[str]:
@@ -34,11 +44,11 @@ class Target(Protocol):
         ...
 
     async def declare(self, declarations: Declarations) -> None:
-        """Create objects. Raises `QueueError` if the broker refuses one."""
+        """Declare exchanges, queues and bindings. Raises `QueueError` if the broker refuses one."""
         ...
 
     def writer(self, queue: SourceQueue) -> Writer:
-        """Return a writer for the queue of the same name."""
+        """Return a writer that publishes to the target broker's queue with the same name as the source `queue`."""
         ...
 
 
@@ -49,18 +59,20 @@ class StoreTarget:
         self._store = store
 
     async def queues(self, counted: Collection[str] = ()) -> dict[str, TargetQueue]:
-        """See `Target`. All numbers are exact."""
+        """Return the exact message and consumer counts of every queue in the Store, by queue name."""
         return {
-            each.name: TargetQueue(each.consumers, total_messages(each), each.counters.expired + each.counters.dropped)
-            for each in await self._store.queues()
+            queue.name: TargetQueue(
+                queue.consumers, total_messages(queue), queue.counters.expired + queue.counters.dropped
+            )
+            for queue in await self._store.queues()
         }
 
     async def exchanges(self) -> set[str]:
-        """See `Target`."""
-        return {each.name async for each in self._store.exchanges()}
+        """Return the qualified names of all exchanges."""
+        return {exchange.name async for exchange in self._store.exchanges()}
 
     async def declare(self, declarations: Declarations) -> None:
-        """See `Target`."""
+        """Declare exchanges, queues and bindings. Raises `QueueError` if the Store refuses one."""
         try:
             await self._declare(declarations)
         except ServiceError as error:
@@ -94,5 +106,5 @@ class StoreTarget:
             )
 
     def writer(self, queue: SourceQueue) -> Writer:
-        """See `Target`."""
+        """Return a writer for the Store's queue of the same name."""
         return QueueWriter(self._store, queue.qualified_name)

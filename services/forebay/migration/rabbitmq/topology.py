@@ -1,4 +1,7 @@
-"""Converts RabbitMQ's exchanges, permanent queues and bindings to StoreImports."""
+"""Converts RabbitMQ's exchanges, permanent queues and bindings to StoreImport resources.
+
+A StoreImport lists objects that a Store declares once, and that clients can then change or delete.
+"""
 
 import json
 from collections import Counter, defaultdict
@@ -15,11 +18,19 @@ TEMPORARY = (
     "they are auto-delete, expiring or not durable: their applications, or a move of their messages, declare them"
 )
 MAX_SPEC_BYTES = 100_000
-"""`kubectl apply` keeps a copy of each resource in an annotation of at most 256 KiB."""
+"""Maximum JSON size, in bytes, of the queues, exchanges or bindings in one StoreImport manifest.
+
+The limit is needed because `kubectl apply` copies the manifest into an annotation, which can hold at most 256 KiB.
+"""
 
 
 class TopologyConverter:
-    """With `protect`, whatever a StoreQueue or StoreExchange can express becomes one."""
+    """Converts RabbitMQ's exchanges, queues and bindings to manifests.
+
+    By default, they become entries of StoreImports, which a Store declares once and clients can then change or delete.
+    With `protect`, each queue and exchange becomes a StoreQueue or StoreExchange resource instead, if that resource can
+    express its settings.
+    """
 
     def __init__(self, definitions: Definitions, resources: Resources, *, protect: bool) -> None:
         self._definitions = definitions
@@ -27,10 +38,10 @@ class TopologyConverter:
         self._protect = protect
         self._imported: set[Subject] = set()
         self._entries: dict[tuple[str, str], list[Manifest]] = defaultdict(list)
-        """By kind and virtual host."""
+        """The queues, exchanges and bindings to write into StoreImport manifests, by kind and virtual host."""
 
     def convert(self) -> None:
-        """Add the resources."""
+        """Convert all exchanges, permanent queues and bindings, and add their manifests to the resources."""
         for exchange in (*self._definitions.exchanges, *self._unlisted_exchanges()):
             if exchange.name not in BUILT_IN_EXCHANGES:
                 self._add_exchange(exchange)
@@ -40,7 +51,7 @@ class TopologyConverter:
                 self._add_queue(queue)
             else:
                 temporary.add(Subject("queue", queue.name, queue.vhost))
-        for host, count in sorted(Counter(each.vhost for each in temporary).items()):
+        for host, count in sorted(Counter(subject.vhost for subject in temporary).items()):
             self._resources.skip(f"temporary queues in {host} ({count:,})", TEMPORARY)
         for binding in self._definitions.bindings:
             if (
@@ -54,8 +65,11 @@ class TopologyConverter:
                 self._resources.add(subject, "StoreImport", {"virtualHost": host, f"{kind}s": part})
 
     def _unlisted_exchanges(self) -> Iterator[Declaration]:
-        """Yield the exchanges that only bindings name: an export omits the internal ones."""
-        listed = {(each.vhost, each.name) for each in self._definitions.exchanges}
+        """Yield the exchanges that appear in bindings but not in the export's list of exchanges.
+
+        RabbitMQ omits internal exchanges from that list, so their types are guessed from their bindings.
+        """
+        listed = {(exchange.vhost, exchange.name) for exchange in self._definitions.exchanges}
         outgoing: dict[tuple[str, str], list[Binding]] = {}
         for binding in self._definitions.bindings:
             outgoing.setdefault((binding.vhost, binding.source), []).append(binding)
@@ -125,7 +139,10 @@ class TopologyConverter:
             self._imported.add(subject)
 
     def _append(self, kind: str, host: str, entry: Manifest) -> str:
-        """Add an entry, or return why it is invalid."""
+        """Add a queue, exchange or binding to the list for a StoreImport, if it is valid.
+
+        Return the validation error, or "" if it was added.
+        """
         entry = {field: value for field, value in entry.items() if value is not None}
         problem = self._resources.problem("StoreImport", {"virtualHost": host, f"{kind}s": [entry]})
         if not problem:
@@ -147,11 +164,11 @@ def _arguments(declared: Declaration | Binding) -> str | None:
 
 
 def _likely_type(bindings: Sequence[Binding]) -> str:
-    if any(each.arguments for each in bindings):
+    if any(binding.arguments for binding in bindings):
         return "headers"
-    if any({"*", "#"} & set(each.routing_key.split(".")) for each in bindings):
+    if any({"*", "#"} & set(binding.routing_key.split(".")) for binding in bindings):
         return "topic"
-    return "direct" if any(each.routing_key for each in bindings) else "fanout"
+    return "direct" if any(binding.routing_key for binding in bindings) else "fanout"
 
 
 def _parts(entries: list[Manifest]) -> list[list[Manifest]]:

@@ -13,12 +13,15 @@ HASH_BYTES = {
     "rabbit_password_hashing_sha256": 36,
     "rabbit_password_hashing_sha512": 68,
 }
-"""Size of a hash with its salt."""
+"""Size in bytes of a password hash with its salt, by RabbitMQ's name of the algorithm."""
 LIMITS = {"max-connections": "maxConnections", "max-channels": "maxChannels"}
 
 
 def convert_users(definitions: Definitions, resources: Resources) -> None:
-    """Add the users. None gets a right that it did not have."""
+    """Convert each RabbitMQ user to a StoreUser manifest and a Secret, and add them to `resources`.
+
+    The conversion never grants a permission that the user lacked in RabbitMQ.
+    """
     permissions = _permissions(definitions, resources)
     for user in definitions.users:
         subject = Subject("user", user.name)
@@ -49,10 +52,10 @@ def convert_users(definitions: Definitions, resources: Resources) -> None:
 
 def _tags(user: User, resources: Resources) -> list[str]:
     stated = user.tags if isinstance(user.tags, list) else str(user.tags or "").split(",")
-    tags = {str(each).strip() for each in stated} - {""}
+    tags = {str(name).strip() for name in stated} - {""}
     for tag in sorted(tags - set(UserTag)):
         resources.note(Subject("user", user.name), "tags", f"dropped: a StoreUser has no tag {tag}")
-    return [each.value for each in UserTag if each in tags]
+    return [known.value for known in UserTag if known in tags]
 
 
 def _patterns(permission: Permission, *names: str) -> Manifest:
@@ -69,21 +72,21 @@ def _has_usable_hash(user: User) -> bool:
 
 def _permissions(definitions: Definitions, resources: Resources) -> dict[str, list[Manifest]]:
     topics: dict[tuple[str, str], list[Permission]] = defaultdict(list)
-    for each in definitions.topic_permissions:
-        if each.exchange:  # The default exchange has no topics, so RabbitMQ never consults that entry.
-            topics[each.user, each.vhost].append(each)
+    for restriction in definitions.topic_permissions:
+        if restriction.exchange:  # The default exchange has no topics, so RabbitMQ never consults that entry.
+            topics[restriction.user, restriction.vhost].append(restriction)
     by_user = defaultdict(list)
-    for each in definitions.permissions:
-        permission: Manifest = {"virtualHost": each.vhost, **_patterns(each, "configure", "write", "read")}
-        if restrictions := topics.pop((each.user, each.vhost), []):
+    for grant in definitions.permissions:
+        permission: Manifest = {"virtualHost": grant.vhost, **_patterns(grant, "configure", "write", "read")}
+        if restrictions := topics.pop((grant.user, grant.vhost), []):
             permission["topics"] = [
                 {"exchange": topic.exchange, **_patterns(topic, "write", "read")} for topic in restrictions
             ]
         # Without an invalid topic restriction, the rest would allow too much.
         if problem := resources.problem("StoreUser", {"certificateName": "any", "permissions": [permission]}):
-            resources.skip(f"permissions of {each.user} in {each.vhost}", problem)
+            resources.skip(f"permissions of {grant.user} in {grant.vhost}", problem)
         else:
-            by_user[each.user].append(permission)
+            by_user[grant.user].append(permission)
     for user, vhost in topics:
         resources.skip(f"topic permissions of {user} in {vhost}", "the user has no access to that virtual host")
     return by_user
