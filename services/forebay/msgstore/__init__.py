@@ -1,4 +1,19 @@
-"""A reference-counted message store that keeps one copy of each body, and the on-disk queue indexes."""
+"""Stores message bodies on disk, one reference-counted copy of each, and an index for each queue.
+
+Begin with `bodies.store` for the bodies, `queue_index.index` for the queue indexes, and `wal` for the write-ahead log
+that both share. The package uses these terms:
+
+- entry: a queue's reference to a message, identified by its sequence number (seq).
+- embedded: describes a small body that is stored inside its entry, and not in a message file.
+- marker: a random value at the start of each record. After damaged bytes, a scan finds the next record by it.
+- stamp: the serial number of a record.
+- mark: a named counter that becomes durable together with a queue's entries. An example is the highest sequence number
+  accepted from a publisher.
+- flying write: a write of a body that is in progress, so that the index of bodies does not list it yet.
+- place: a string that identifies a damaged spot on disk, so that the damage is counted only once.
+- reserve: disk space that a placeholder file occupies. It is released when the disk is full, so that the writes needed
+  to delete messages still succeed.
+"""
 
 from forebay.msgstore.bodies.disk_index import DiskIndex
 from forebay.msgstore.bodies.flying_writes import Put
@@ -26,7 +41,7 @@ from forebay.msgstore.scan import Damage
 from forebay.msgstore.stats import StoreStats
 
 Taken = JournalPosition
-"""The released name of `JournalPosition`."""
+"""Alias of `JournalPosition` under the name that earlier releases used."""
 
 __all__ = [
     "COLD",

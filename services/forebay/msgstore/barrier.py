@@ -1,4 +1,4 @@
-"""One sync for all files of a disk. Not every `Disk` offers it."""
+"""Syncs all files of a disk with one call. Not every `Disk` supports that."""
 
 import os
 from concurrent.futures import Future, wait
@@ -12,26 +12,29 @@ POLL_SECONDS = 0.1
 
 
 class Barrier(Protocol):
-    """Open it before the writes whose errors it is to report."""
+    """A handle that syncs all files of a disk with one call.
+
+    Open it before writing the files, or the sync may miss their write errors.
+    """
 
     def sync(self, stopping: Event) -> None:
         """Make the content and the names of all files durable. Raises `OSError`.
 
-        Once `stopping` is set, it may return without that.
+        Once `stopping` is set, the call may return before they are durable.
         """
 
     def close(self) -> None:
-        """Release its resources."""
+        """Release the barrier's resources."""
 
 
 @runtime_checkable
 class BarrierDisk(Protocol):
-    """What a `Disk` can offer beyond its protocol."""
+    """A `Disk` that may be able to sync all its files at once, through a `Barrier`."""
 
     has_barrier: bool
 
     def barrier(self) -> Barrier:
-        """Open a barrier. Raises `OSError`."""
+        """Open a `Barrier`, a handle that syncs all files of this disk with one call. Raises `OSError`."""
         ...
 
 
@@ -51,7 +54,7 @@ class FileSystemBarrier:
                 return
 
     def close(self) -> None:
-        """See `Barrier`."""
+        """Release the barrier's resources."""
         os.close(self._descriptor)
 
 

@@ -19,11 +19,14 @@ class _Entry(NamedTuple, Generic[T]):
 
 
 class Committer(Generic[T]):
-    """A thread that batches submissions into commits. Batches grow with the load.
+    """Performs group commits: a background thread commits all waiting items as one batch.
 
-    `commit` runs on the thread and receives the items in submission order. If it raises, every submitter of the batch
-    gets the exception. `limit` bounds the uncommitted weight: further submitters wait in FIFO order, and an item
-    heavier than the limit is committed alone. All submitters must use the same event loop.
+    The higher the load, the larger the batches. The thread calls the function `commit` with the items in the order of
+    their submission. If it raises, everyone who submitted an item of that batch gets the exception.
+
+    Each item has a weight, such as its size. `limit` is the maximum total weight of uncommitted items. At the limit,
+    submitters wait in FIFO order. An item that exceeds the limit by itself is committed alone. All submitters must use
+    the same event loop.
     """
 
     def __init__(self, name: str, commit: Callable[[list[T]], None], *, limit: int) -> None:
@@ -39,14 +42,18 @@ class Committer(Generic[T]):
 
     @property
     def weight(self) -> int:
-        """The weight that has been submitted but not yet committed."""
+        """The amount of work that is waiting to be committed to disk.
+
+        It is the sum of the `weight` arguments with which that work was submitted.
+        """
         return self._weight
 
     async def submit(self, item: T, weight: int = 1) -> None:
-        """Wait until the item is committed, or raise the commit's exception.
+        """Add `item` to the next group commit, and wait until it is committed or the commit raises an error.
 
-        If the caller is cancelled while waiting for capacity, the item is not submitted; after that it is committed
-        regardless. Raises `StoreClosedError` after `close`.
+        The call first waits while too much uncommitted work is pending. If it is cancelled during that wait, the item
+        is not submitted. After that wait, the item is committed even if the call is cancelled. Raises
+        `StoreClosedError` after `close`.
         """
         async with self._turn:
             await self._wait_for_capacity(weight)
@@ -55,13 +62,19 @@ class Committer(Generic[T]):
 
     @asynccontextmanager
     async def turn(self, weight: int) -> AsyncIterator[None]:
-        """Wait in FIFO order for capacity. Items sent inside the block are committed in that order."""
+        """Wait, in FIFO order, until the limit on uncommitted work has room for an item of size `weight`.
+
+        Items that are passed to `send` inside the `with` block are committed in that order.
+        """
         async with self._turn:
             await self._wait_for_capacity(weight)
             yield
 
     def send(self, item: T, weight: int = 1) -> asyncio.Future[None]:
-        """Submit an item from inside `turn`, and return a future that completes when it is committed."""
+        """Queue an item for the next commit, and return a future that completes when it is committed.
+
+        Call this inside an `async with turn(...)` block, which first waits until there is room for the item.
+        """
         done = asyncio.get_running_loop().create_future()
         self._weight += weight
         self._queue.put(_Entry(item, weight, done))

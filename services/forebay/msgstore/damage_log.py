@@ -1,4 +1,7 @@
-"""Collects the damage that is found in a data directory, on any thread, until its owner has dealt with it."""
+"""Collects reports of damaged files in a data directory, until the damage is repaired or recorded as a loss.
+
+Any thread may report damage.
+"""
 
 import asyncio
 from collections.abc import Callable, Collection, Mapping
@@ -10,11 +13,15 @@ from forebay.msgstore import recorded_places
 from forebay.msgstore.disk import Disk
 
 MARKER = "damaged"
-"""An empty file that exists while damage is pending. A record is discarded only once, so a crash must leave a trace."""
+"""Name of an empty file that exists while some damage is neither repaired nor recorded as a loss.
+
+A damaged record may be discarded when it is found, and is then not found again. This file tells the next start about
+the damage if the process crashes before handling it.
+"""
 
 
 class Finding(NamedTuple):
-    """The damage of one owner."""
+    """The amount of damage found in one queue index, in one Outfeed peer's articles, or in the shared files."""
 
     messages: int = 0
     """Messages that could not be read."""
@@ -23,33 +30,43 @@ class Finding(NamedTuple):
 
 
 class Findings(NamedTuple):
-    """The result of `DamageLog.take`."""
+    """All damage found since the previous call of `DamageLog.take`."""
 
     by_owner: dict[str, Finding]
     reports: int
-    """The number of reports so far."""
+    """Total number of damage reports so far. `DamageLog.settle` compares it to detect reports that arrived later."""
     places: Collection[str] = ()
-    """Those that were counted for the first time."""
+    """Identifiers of the damaged records that were counted for the first time."""
     unreadable: Mapping[str, Mapping[int, bytes]] = {}
-    """For each owner, what it has passed to `add_messages`."""
+    """IDs of the unreadable messages by sequence number, for each queue index."""
 
 
 def message_place(owner: str, id: bytes) -> str:
-    """Return the place of a message whose body is missing."""
+    """Return the string that identifies a queue's message with a missing body, so that it is counted only once."""
     return f"{owner}/{id.hex()}"
 
 
 class DamageLog:
-    """Whoever finds damage calls `add` before anything is discarded, so `pending` is true before any consequence."""
+    """Collects reports of corrupt or missing stored data, until it is repaired or recorded as lost.
+
+    Call `add` before discarding damaged data, so that the `pending` flag is set before the data is gone.
+    """
 
     def __init__(self, disk: Disk | None = None) -> None:
-        """With a `disk`, pending damage survives the process. Blocks."""
+        """Create a log of damaged data.
+
+        If `disk` is given, a file on it preserves across restarts that damage is still unhandled. The call then blocks
+        to read from the disk.
+        """
         self.pending = disk is not None and disk.exists(MARKER)
-        """Some damage has neither been repaired nor been recorded as a loss."""
+        """Whether corrupt or missing data was reported and still has to be repaired or recorded as lost."""
         self.inherited = self.pending
-        """An earlier process has left damage pending, and what it discarded is unknown."""
+        """Whether an earlier process exited with damage that was neither repaired nor recorded as a loss.
+
+        It is unknown which data that process discarded because of the damage.
+        """
         self.new_messages = False
-        """The pending damage includes messages that were not reported before."""
+        """Whether the damage that awaits handling includes unreadable messages that were not reported before."""
         self._unreadable: dict[str, dict[int, bytes]] = {}
         self._disk = disk
         self._lock = Lock()
@@ -57,24 +74,32 @@ class DamageLog:
         self._marked = self.pending
         self._recorded = dict.fromkeys(recorded_places.read(disk) if disk else ())
         self._counted = set(self._recorded)
-        """The places that are recorded, or about to be."""
+        """Strings that identify the damaged records counted so far, so that none is counted twice.
+
+        This includes those that are not saved to disk yet.
+        """
         self._new_places: list[str] = []
         self._reports = 0
         self._wake: Callable[[], object] | None = None
 
     def add(self, owner: str = "", *, messages: int = 0, records: int = 0, places: Collection[str] = ()) -> None:
-        """Report damage. `owner` is, for example, the directory of an index; it is empty for shared files.
+        """Report a number of unreadable messages and damaged records.
 
-        `add_places` will not count the `places` again. The first report blocks for one sync.
+        `owner` names what the data belongs to, such as a queue index's directory. It is empty for shared files.
+        `places` has a string that identifies each damaged record, so that `add_places` does not count it again. The
+        first report blocks for one disk sync.
         """
         with self._lock:
             self._count_places(places)
             self._report(owner, Finding(messages, records), mark=True)
 
     def add_messages(self, owner: str, ids: Mapping[int, bytes]) -> None:
-        """Like `add`, for messages by sequence number. An ID is empty if it is unknown.
+        """Report messages of the queue index `owner` that cannot be read.
 
-        A message without its body stays in its queue until it is due, and is not counted once its place is recorded.
+        `ids` maps their sequence numbers to their message IDs, with b"" for an unknown ID.
+
+        A message whose body is lost stays in its queue until its turn comes, so it can be reported repeatedly. Once its
+        loss has been recorded, it is not counted again.
         """
         with self._lock:
             if ids:
@@ -86,9 +111,11 @@ class DamageLog:
             self._report(owner, Finding(messages=len(ids) - recorded), mark=True)
 
     def add_places(self, owner: str, places: Collection[str]) -> None:
-        """Report damaged records that stay on disk, if there are any. A place begins with its file, if it has one.
+        """Report damaged records that remain on disk, and so may be found and reported again.
 
-        Each is counted once. It is pending whenever it is found, so that another replica can still repair it.
+        `places` has an identifying string for each record, which begins with the file name if there is one. Each record
+        is counted only once. A repeated report still flags the damage as unhandled (`pending`), so that the record can
+        be repaired from another replica.
         """
         if places:
             with self._lock:
@@ -115,7 +142,10 @@ class DamageLog:
             self._wake()
 
     def forget(self, prefix: str) -> None:
-        """Forget the places in files that are about to be replaced, where damage would be new. Blocks."""
+        """Forget the known damage in files whose names begin with `prefix`, before they are replaced. Blocks.
+
+        Damage at the same place in a replacement file is new, and has to be counted.
+        """
         with self._lock:
             gone = {place for place in self._counted if place.startswith(prefix)}
             if gone:
@@ -128,7 +158,10 @@ class DamageLog:
             recorded_places.write(self._disk, self._recorded)
 
     async def wait(self) -> None:
-        """Return when damage is pending. Only one task may wait."""
+        """Wait until there is damage that has been neither repaired nor recorded as a loss.
+
+        Only one task may wait at a time.
+        """
         loop = asyncio.get_running_loop()
         found = asyncio.Event()
         with self._lock:
@@ -142,7 +175,10 @@ class DamageLog:
                 self._wake = None
 
     def take(self) -> Findings:
-        """Return what has been found since the last call. It stays pending until `settle`."""
+        """Return the damage that has been reported since the last call.
+
+        The `pending` flag stays set until the result is passed to `settle`.
+        """
         with self._lock:
             found, self._found = self._found, {}
             places, self._new_places = self._new_places, []
@@ -150,7 +186,11 @@ class DamageLog:
             return Findings(found, self._reports, places, unreadable)
 
     def settle(self, findings: Findings, *, durable: bool) -> None:
-        """Note that findings have been recorded. Unless that record is `durable`, the next start reports damage too."""
+        """Note that the damage in `findings` has been repaired or recorded as a loss.
+
+        This clears the `pending` flag, unless more damage was reported meanwhile. `durable` says whether the caller's
+        record of the damage survives a restart. If it does not, the next start reports damage again.
+        """
         with self._lock:
             if durable and findings.places:
                 self._save_places([*self._recorded, *filter(self._counted.__contains__, findings.places)])

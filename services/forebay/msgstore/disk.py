@@ -1,4 +1,4 @@
-"""The file system interface of the message store, as two small protocols so that tests can simulate power loss."""
+"""The file system interface of the message store. Tests can replace `Disk` and `File` to simulate power loss."""
 
 import errno
 import os
@@ -131,17 +131,18 @@ def replace(disk: Disk, name: str, data: Buffer) -> None:
 
 
 class CachedFile(ABC):
-    """Base of a `File` behind a page cache, with the rule for a failed sync.
+    """Base class for a `File` that goes through the page cache, and rewrites its data after a failed sync.
 
-    The kernel counts the pages of a failed sync as written. They stay readable, even for the next process, and later
-    syncs succeed without writing them. So they are written again at once, and recovery begins with `settle`.
+    After a failed sync, the kernel treats the affected pages as written. They remain readable, even for the next
+    process, and later syncs succeed without writing them to disk. This class therefore writes the data again at once.
+    For the same reason, recovery first calls `settle`, which syncs a file and evicts it from the cache.
     """
 
     _synced_bytes = 0
     """The size at the last successful sync through this handle."""
 
     def datasync(self) -> None:
-        """See `File`. After an error, the next sync covers the same content again."""
+        """Make the file's content durable. If this fails, the next call tries to sync the same content again."""
         size = self.size()
         try:
             self._flush()
@@ -156,21 +157,21 @@ class CachedFile(ABC):
             self._overwrite(self.pread(COPY_BLOCK, offset), offset)
 
     def truncate(self, size: int) -> None:
-        """See `File`."""
+        """Truncate the file to `size` bytes."""
         self._truncate(size)
         self._synced_bytes = min(self._synced_bytes, size)
 
     @abstractmethod
     def size(self) -> int:
-        """See `File`."""
+        """Return the file size in bytes."""
 
     @abstractmethod
     def pread(self, size: int, offset: int) -> bytes:
-        """See `File`."""
+        """Read `size` bytes at `offset`, or fewer at the end of the file."""
 
     @abstractmethod
     def drop_cache(self) -> None:
-        """Forget the pages that count as written."""
+        """Evict the file's clean pages from the page cache, so that reads show what is really on disk."""
 
     @abstractmethod
     def _flush(self) -> None: ...
@@ -183,7 +184,10 @@ class CachedFile(ABC):
 
 
 def settle(file: File) -> None:
-    """Prepare a file for recovery after an unclean stop: afterwards, whatever is read from it is durable."""
+    """Sync a file and evict it from the page cache, before it is recovered after an unclean stop.
+
+    Whatever is then read from the file is known to be durable.
+    """
     file.datasync()
     if isinstance(file, CachedFile):
         file.drop_cache()
@@ -292,7 +296,7 @@ class RealFile(CachedFile):
         return done if done == len(buffer) or offset + done >= self._end else None
 
     def drop_cache(self) -> None:
-        """See `CachedFile`."""
+        """Evict the file's clean pages from the page cache, so that reads show what is really on disk."""
         drop_cache(self._fd)
 
     def _flush(self) -> None:
@@ -351,7 +355,7 @@ class RealDisk:
     def make_folder(self, name: str) -> None:
         """Create a directory and its parents, and sync the parent of each new one."""
         path = self.path / name
-        missing = [each for each in (path, *path.parents) if not each.exists()]
+        missing = [part for part in (path, *path.parents) if not part.exists()]
         for directory in missing:
             OBSERVERS.before_write(directory)
         path.mkdir(parents=True, exist_ok=True)
@@ -378,7 +382,7 @@ class RealDisk:
         _sync(self.path / folder)
 
     def barrier(self) -> Barrier:
-        """See `BarrierDisk`."""
+        """Open a `Barrier`, a handle that syncs all files of this file system with one call."""
         return FileSystemBarrier(self.path)
 
     def free_bytes(self) -> int:

@@ -1,4 +1,4 @@
-"""The policy for disk errors: a full disk is retried, and any other failed write or sync ends all writing."""
+"""The policy for disk errors: a lack of space or file descriptors is retried, and other failures end all writing."""
 
 import asyncio
 import errno
@@ -18,7 +18,11 @@ log = LibraryLogger(__name__)
 
 
 class DiskFault:
-    """The first fatal error in a data directory. Nothing that shares it writes again before a recovery. Thread-safe."""
+    """Holds the first fatal disk error of a data directory.
+
+    Thread-safe. Once it has an error, no component that shares this object writes again until the data has been
+    recovered.
+    """
 
     def __init__(self) -> None:
         self.error: StoreFailedError | None = None
@@ -36,7 +40,7 @@ class DiskFault:
             return self.error
 
     async def watch(self) -> NoReturn:
-        """Wait until there is an error, on whichever thread it occurs, and raise it."""
+        """Wait until any thread records a fatal disk error, and then raise that error."""
         loop = asyncio.get_running_loop()
         failed = asyncio.Event()
 
@@ -70,7 +74,11 @@ class DiskHealth:
             raise self._fault.error
 
     def translate_error(self, error: OSError) -> MessageStoreError:
-        """Return `DiskFullError` if a retry may succeed. Record any other error as fatal; see `check`."""
+        """Convert an `OSError` to the message store's exception, and return it.
+
+        A lack of space or file descriptors becomes `DiskFullError`, because a retry may succeed. Any other error is
+        recorded as fatal.
+        """
         if error.errno in NO_SPACE:
             return DiskFullError(
                 f"disk full while writing {self._directory} ({error}): free space or enlarge the volume"
@@ -98,14 +106,20 @@ class DiskHealth:
         self._stats.sync_seconds += perf_counter() - begun
 
     def sync_directory(self) -> None:
-        """Make the file names durable. Raises `OSError`."""
+        """Sync the directory, so that the creation, renaming and deletion of its files are durable.
+
+        Raises `OSError`.
+        """
         if self._deferred is None:
             self._disk.sync_folder(self._directory)
         else:
             self._deferred.add(self._directory)
 
     def settle(self, file: File) -> None:
-        """See `disk.settle`. Raises `StoreFailedError`."""
+        """Sync a file and evict it from the page cache, so that recovery reads what is on disk.
+
+        Raises `StoreFailedError`.
+        """
         try:
             settle(file)
         except OSError as error:
@@ -113,7 +127,10 @@ class DiskHealth:
 
     @contextmanager
     def deferring(self, names: set[str]) -> Iterator[None]:
-        """Within the block, syncs only add the name of their file or directory to a set."""
+        """Postpone disk syncs inside a `with` block.
+
+        The names of the files and directories to sync are collected in `names` instead.
+        """
         self._deferred = names
         try:
             yield
@@ -121,7 +138,10 @@ class DiskHealth:
             self._deferred = None
 
     def sync_deferred(self, names: set[str]) -> None:
-        """Make up for the syncs that `deferring` has collected. Raises `OSError` or `StoreFailedError`."""
+        """Sync the files and the directory in `names`, which were collected in a `deferring` block.
+
+        Raises `OSError` or `StoreFailedError`.
+        """
         for name in sorted(names - {self._directory}):
             with suppress(FileNotFoundError), closing(self._disk.open(name)) as file:
                 self.sync(file)

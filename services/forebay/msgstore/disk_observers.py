@@ -17,19 +17,23 @@ class DiskObserver(Protocol):
         """A file or directory is about to be created, or a file appended to."""
 
     def before_remove(self, path: Path) -> None:
-        """A path is about to be deleted, renamed or replaced."""
+        """Called before a file or directory is deleted, renamed or replaced."""
 
     def before_truncate(self, path: Path, size: int) -> None:
         """A file is about to be cut to `size` bytes."""
 
 
 class DiskObservers:
-    """The registered observers. Appends take no lock: a partly visible append is what a crash leaves, too."""
+    """The observers, such as running backups, that are notified before a file changes.
+
+    Appends are announced without a lock, so a backup may see only part of one. That is harmless, because a crash can
+    leave a partial append too.
+    """
 
     def __init__(self) -> None:
         self._observers: tuple[DiskObserver, ...] = ()
         self._lock = threading.Lock()
-        """Keeps removals and truncations apart from changes of the observers, which are the running backups."""
+        """Prevents a backup from starting or ending during a removal or a truncation."""
 
     def add(self, observer: DiskObserver) -> None:
         """Register an observer, once no removal or truncation is in progress."""
@@ -39,16 +43,16 @@ class DiskObservers:
     def discard(self, observer: DiskObserver) -> None:
         """Unregister an observer."""
         with self._lock:
-            self._observers = tuple(each for each in self._observers if each is not observer)
+            self._observers = tuple(other for other in self._observers if other is not observer)
 
     def before_write(self, path: Path) -> None:
-        """Announce a creation or an append."""
+        """Notify all observers that `path` is about to be created or appended to."""
         for observer in self._observers:
             observer.before_write(path)
 
     @contextmanager
     def removing(self, *paths: Path) -> Iterator[None]:
-        """Enclose a deletion or a rename."""
+        """Notify all observers that `paths` are about to be deleted or renamed. Do that inside the `with` block."""
         with self._lock:
             for observer in self._observers:
                 for path in paths:
@@ -57,7 +61,7 @@ class DiskObservers:
 
     @contextmanager
     def truncating(self, path: Path, size: int) -> Iterator[None]:
-        """Enclose a truncation."""
+        """Notify all observers that a file is about to be truncated. Do that inside the `with` block."""
         with self._lock:
             for observer in self._observers:
                 observer.before_truncate(path, size)

@@ -6,7 +6,11 @@ class MessageStoreError(Exception):
 
 
 class DiskFullError(MessageStoreError):
-    """The batch does not fit in the free space above the reserve, and none of it was stored. Free space and retry."""
+    """A batch of writes does not fit on the disk, and none of it was stored.
+
+    Space that is reserved for emergencies does not count as free. Free some space, and retry. This is also raised if a
+    write fails for lack of file descriptors.
+    """
 
 
 class StoreFailedError(MessageStoreError):

@@ -1,4 +1,7 @@
-"""Background upkeep of a data directory: reclaim the garbage that no write would trigger, and maintain the reserve."""
+"""Frees disk space in a data directory in the background, and resizes its emergency reserve of disk space.
+
+It removes the obsolete data that would otherwise stay on disk because no further write triggers a cleanup.
+"""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -18,19 +21,26 @@ from forebay.util.library_log import LibraryLogger
 
 ROUND_SECONDS = 1.0
 MAX_CHECKPOINTS = 100
-"""Checkpoints per round, unless space is low. They share the disk with commits."""
+"""Maximum checkpoints per round, unless space is low. They share the disk with commits."""
 MAX_WORK_SECONDS = 2.0
-"""A round starts no checkpoint after this long, so that a shutdown does not wait for many."""
+"""Seconds after which a round of disk cleanup starts no further queue index checkpoint.
+
+A shutdown waits for the current round, so this keeps that wait short.
+"""
 LOW_SPACE_BYTES = 512 << 20
 
 log = LibraryLogger(__name__)
 
 
 class Reclaimer:
-    """Runs `reclaim` every `ROUND_SECONDS` between `start` and `stop`.
+    """Periodically frees disk space in a data directory, by garbage collection and queue index checkpoints.
 
-    The stores share one `DiskFault`. `after_round` is called on the event loop, with whether space is low.
-    `before_round` may block. Once `stopping` is set, it waits for no barrier.
+    Between `start` and `stop`, it runs one round (`reclaim`) every `ROUND_SECONDS`. All message stores in `stores` must
+    share one `DiskFault`.
+
+    The callback `before_round` may block. The callback `after_round` runs on the event loop, and is told whether disk
+    space is low. The event `stopping` signals a shutdown. Once it is set, a round no longer waits for file system
+    syncs.
     """
 
     def __init__(
@@ -44,7 +54,7 @@ class Reclaimer:
         stopping: Event | None = None,
     ) -> None:
         self.low_space_bytes = LOW_SPACE_BYTES
-        """Free space below which all garbage is reclaimed at once."""
+        """If the disk has fewer free bytes than this, obsolete data is removed sooner and in smaller amounts."""
         self._after_round = after_round
         self._before_round = before_round
         self._low_space = False
@@ -57,11 +67,11 @@ class Reclaimer:
         self._task: asyncio.Task[None] | None = None
 
     def start(self, clock: Clock) -> None:
-        """Start the rounds on the running event loop."""
+        """Start the background task that periodically frees disk space. It runs on the current event loop."""
         self._task = asyncio.ensure_future(self._run(clock))
 
     async def stop(self) -> None:
-        """Stop after the current round, without waiting for its barrier."""
+        """Stop after the current round, without waiting for its file system sync."""
         self._stopping.set()
         if self._task:
             self._task.cancel()
@@ -77,7 +87,7 @@ class Reclaimer:
             self._after_round(self._low_space)
 
     def reclaim(self) -> None:
-        """Run one round. Blocks."""
+        """Free disk space once: start garbage collection, and checkpoint the queue indexes that are due. Blocks."""
         self._before_round()
         self._reserve.adjust(self._indexes.total.size + sum(store.size_bytes for store in self._stores))
         low_space = self._reserve.in_use or self._disk.free_bytes() < self.low_space_bytes

@@ -8,8 +8,8 @@ The marker is chosen at random when a store is created, and starts every record.
 next marker. Publishers cannot know it, so a body that imitates records is never mistaken for them. All files of a store
 share the marker, which lets garbage collection copy records unchanged.
 
-A record's checksum covers all its other fields, including the marker. The stamp increases with every record written and
-is preserved in copies: of two records with the same ID, the one with the higher stamp is newer.
+A record's checksum covers all its other fields, including the marker. In message files, the stamp increases with every
+record written and is preserved in copies: of two records with the same ID, the one with the higher stamp is newer.
 """
 
 import os
@@ -33,7 +33,11 @@ _FILE = Struct(">8sHHQ8sI")
 FILE_HEAD_SIZE = _FILE.size
 _TAIL = Struct(">BBxxIQ16s")
 RECORD = Struct(">8sIBBxxIQ16s")
-"""A record header: marker, checksum, version, kind, length, stamp and ID."""
+"""Binary layout of the header of each record on disk.
+
+Its fields are the random marker that starts every record, the checksum, version, kind, body length, serial number
+(stamp) and ID.
+"""
 
 MESSAGE = 0
 """The record kind in message files. Queue indexes define their own kinds."""
@@ -53,7 +57,7 @@ class FileHead(NamedTuple):
 
 
 def new_marker() -> bytes:
-    """Return a random marker for a new store."""
+    """Return the random bytes that will start every record of a new store."""
     return os.urandom(MARKER_SIZE)
 
 
@@ -79,12 +83,15 @@ def decode_file_head(data: bytes, name: str, magic: bytes = MAGIC) -> FileHead |
 
 
 class Codec:
-    """Encodes record headers for one marker."""
+    """Encodes the record headers of one store, which all start with the store's random marker."""
 
     def __init__(self, marker: bytes) -> None:
         self.marker = marker
         self.start = value(marker)
-        """The CRC of the marker, which is the initial value of every record's checksum."""
+        """The initial value of every record's checksum.
+
+        It is the CRC of the random bytes (marker) that start each record.
+        """
 
     def head(self, id: bytes, parts: Sequence[Buffer], size: int, stamp: int, kind: int = MESSAGE) -> bytes:
         """Encode the header of a record whose body is the concatenation of `parts`, `size` bytes in total."""

@@ -1,6 +1,7 @@
-"""The file that lists where damage has been recorded as a loss, so that a later start does not count it again.
+"""Reads and writes the file that lists the damaged records that were already reported as a loss.
 
-It has one place per line. If it is lost or incomplete, the only effect is that damage is counted once more.
+The file keeps a later start from counting the same damage again. Each line is a string that identifies one damaged
+record. If the file is lost or incomplete, the only effect is that damage is counted once more.
 """
 
 from collections.abc import Collection
@@ -10,11 +11,11 @@ from forebay.msgstore.disk import Disk
 
 NAME = "damaged.recorded"
 MAX_PLACES = 100_000
-"""Only the latest are kept."""
+"""Maximum number of damage identifiers in the file. The latest are kept."""
 
 
 def read(disk: Disk) -> list[str]:
-    """Return the places, oldest first. Blocks."""
+    """Return the strings that identify the damaged records already reported as lost, oldest first. Blocks."""
     with suppress(OSError):
         if disk.exists(NAME):
             with closing(disk.open(NAME)) as file:
@@ -23,7 +24,10 @@ def read(disk: Disk) -> list[str]:
 
 
 def write(disk: Disk, places: Collection[str]) -> None:
-    """Replace the places, as far as the disk allows. Blocks."""
+    """Rewrite the file that lists the damaged records already reported as lost.
+
+    `places` has one identifying string per record. Blocks, and ignores disk errors.
+    """
     with suppress(OSError):
         if disk.exists(NAME):
             disk.unlink(NAME)

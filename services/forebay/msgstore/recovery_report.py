@@ -9,7 +9,7 @@ from forebay.util.aliases import renamed
 from forebay.util.library_log import LibraryLogger
 
 MAX_LISTED = 1000
-"""Damaged ranges beyond this number are only counted."""
+"""Maximum number of damaged ranges that a report lists. Further ones are only counted."""
 
 log = LibraryLogger(__name__)
 
@@ -17,10 +17,13 @@ log = LibraryLogger(__name__)
 @renamed(octets="size_bytes")
 @dataclass
 class RecoveryReport:
-    """Statistics and damage found during recovery. All data not listed here is available."""
+    """Statistics of loading stored messages at startup, with the damage that was found.
+
+    Data that is not reported as damaged or missing is available.
+    """
 
     clean: bool = False
-    """The previous shutdown was clean, so the index was loaded from a snapshot instead of the message files."""
+    """Whether the previous shutdown was clean, so that the index was loaded from a snapshot."""
     files: int = 0
     messages: int = 0
     size_bytes: int = 0
@@ -38,11 +41,11 @@ class RecoveryReport:
         octets: int = field(default=0, kw_only=True)
 
     def places(self) -> list[str]:
-        """Return the places of the listed ranges, except for incomplete writes."""
+        """Return an identifier for each listed damaged range, except for incomplete writes."""
         return [damage.place for damage in self.damages if not damage.torn]
 
     def add(self, damages: Sequence[Damage]) -> None:
-        """Count, list and log a file's damaged ranges."""
+        """Add the damaged byte ranges of one file to the report, and log each of them."""
         torn = sum(damage.torn for damage in damages)
         self.torn += torn
         self.damaged += len(damages) - torn

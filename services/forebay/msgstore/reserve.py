@@ -1,4 +1,7 @@
-"""Disk space that is set aside, so that the writes which free space still succeed on a full volume."""
+"""An emergency reserve of disk space, which is released when the volume is full.
+
+Freeing space requires some writes, such as acknowledgements. The reserve lets those writes succeed.
+"""
 
 import errno
 import os
@@ -15,31 +18,34 @@ from forebay.util.os_features import UNSUPPORTED, ZERO_BLOCK
 T = TypeVar("T")
 
 NAME = "reserve"
-"""The file at the top of a service's data directory."""
+"""Name of the reserve's file, at the top of a service's data directory."""
 NO_SPACE = frozenset({errno.ENOSPC, errno.EDQUOT})
 
 MIN_BYTES = 256 << 10
 MAX_BYTES = 64 << 20
 VOLUME_DIVISOR = 8
-"""The reserve takes at most this fraction of the volume."""
+"""The reserve takes at most the volume's size divided by this number."""
 STEP_BYTES = 64 << 10
-"""Released beyond what a write needs. Whatever has filled the volume may take it, so it is small."""
+"""Extra bytes of reserved disk space to release, beyond what a failed write needs.
+
+The amount is small, because whatever has filled the volume may use up the released space too.
+"""
 MARGIN_BYTES = 1 << 20
-"""Free space that growing the reserve leaves."""
+"""Free space in bytes that is left when the reserve grows."""
 ATTEMPTS = 4
 
 log = LibraryLogger(__name__)
 
 
 class Ballast(Protocol):
-    """Allocated space of adjustable size. Methods raise `OSError`."""
+    """Placeholder disk space that can be resized, to be given up when the volume is full. Methods raise `OSError`."""
 
     def size(self) -> int:
         """Return the allocated bytes."""
         ...
 
     def resize(self, size: int) -> None:
-        """Allocate or free space."""
+        """Grow or shrink the reserved disk space to `size` bytes."""
         ...
 
     def volume(self) -> tuple[int, int]:
@@ -48,20 +54,23 @@ class Ballast(Protocol):
 
 
 class BallastFile:
-    """A `Ballast` in a data directory. It bypasses `RealDisk`, because it is neither data nor part of a backup."""
+    """A file of adjustable size that occupies reserved space in a data directory.
+
+    It bypasses `RealDisk`, because it is neither data nor part of a backup.
+    """
 
     def __init__(self, directory: Path) -> None:
         self._path = directory / NAME
 
     def size(self) -> int:
-        """See `Ballast`."""
+        """Return the allocated bytes."""
         try:
             return self._path.stat().st_size
         except FileNotFoundError:
             return 0
 
     def resize(self, size: int) -> None:
-        """See `Ballast`."""
+        """Grow or shrink the placeholder file, so that it occupies `size` bytes of disk space."""
         descriptor = os.open(self._path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
         try:
             if size > (start := os.fstat(descriptor).st_size):
@@ -73,7 +82,7 @@ class BallastFile:
             os.close(descriptor)
 
     def volume(self) -> tuple[int, int]:
-        """See `Ballast`."""
+        """Return the volume's total and free bytes."""
         usage = shutil.disk_usage(self._path.parent)
         return usage.total, usage.free
 
@@ -92,36 +101,45 @@ def _extend(descriptor: int, start: int, stop: int) -> None:
 
 
 class Reserve:
-    """Releases a ballast bit by bit, and rebuilds it when space returns. Methods block, and are thread-safe.
+    """An emergency reserve of disk space, for writes that must succeed on a full volume.
 
-    Without a ballast there is no reserve, and writes fail as they would anyway.
+    Space is released in steps when the volume is full, and reserved again later. A `Ballast`, normally a placeholder
+    file, occupies the space. Without one, nothing is reserved, and writes to a full volume simply fail.
+
+    Methods block, and are thread-safe.
     """
 
     def __init__(self, ballast: Ballast | None = None) -> None:
         self._ballast = ballast
         self._lock = RLock()
         self.size = ballast.size() if ballast else 0
-        """Bytes that are set aside now."""
+        """Bytes of disk space that the reserve currently occupies."""
         self.target = self.size
         self.volume_bytes = 0
         """The size of the volume when it was last measured; 0 if it is unknown."""
         self.in_use = False
-        """Space has been released and not regained. New data must not take it."""
+        """Whether reserved disk space has been released and not regained. New data must not use the released space."""
 
     @classmethod
     def in_directory(cls, directory: Path) -> "Reserve":
-        """Return the reserve of a data directory, as an earlier process has left it."""
+        """Return the emergency disk reserve of a data directory, at the size that its placeholder file has now."""
         return cls(BallastFile(directory))
 
     def resume(self) -> None:
-        """Keep new data from the last free space, which an earlier process may have released."""
+        """At startup, treat the reserve as partly used (`in_use`) if the volume is nearly full.
+
+        The previous process may have released reserved space, which new data must not take.
+        """
         if self._ballast and self.size:
             with self._lock, suppress(OSError):
                 self.volume_bytes, free = self._ballast.volume()
                 self.in_use |= free <= MARGIN_BYTES
 
     def adjust(self, data_bytes: int) -> None:
-        """Size the reserve for this much data, as far as there is space. Little data needs little to be drained."""
+        """Resize the reserve in proportion to `data_bytes`, as far as there is space.
+
+        A volume with little data needs only a small reserve for the writes that remove that data.
+        """
         if self._ballast is None:
             return
         with self._lock, suppress(OSError):
@@ -133,7 +151,10 @@ class Reserve:
             self.restore()
 
     def restore(self) -> bool:
-        """Regain as much space as possible. Return whether new data may be written."""
+        """Grow the disk reserve back toward its target size, as far as free space allows.
+
+        Return whether new data may be written, which is not the case while released space has yet to be regained.
+        """
         if self._ballast is None:
             return True
         with self._lock, suppress(OSError):
@@ -146,7 +167,10 @@ class Reserve:
         return not self.in_use
 
     def make_room(self, size: int) -> bool:
-        """Try to have `size` bytes free for a copy. A quarter of the reserve stays, for acknowledgements."""
+        """Release reserved disk space so that `size` bytes are free for a copy, and return whether they are.
+
+        A quarter of the reserve is always kept for acknowledgements.
+        """
         if self._ballast is None:
             return False
         with self._lock, suppress(OSError):
@@ -155,13 +179,19 @@ class Reserve:
         return False
 
     def release(self, size: int = 0) -> bool:
-        """Free space for a write of `size` bytes that has failed. Return False if none is left."""
+        """Give up some reserved disk space, so that a failed write of `size` bytes can be retried.
+
+        Return False if the reserve has no space left.
+        """
         with self._lock, suppress(OSError):
             return self._release(size + STEP_BYTES)
         return False
 
     def retry(self, write: Callable[[], T], size: int = 0) -> T:
-        """Run a small, repeatable write, and release space for it if it raises an `OSError` for lack of space."""
+        """Run a small write that is safe to repeat, and return its result.
+
+        If it raises an `OSError` for lack of space, release some reserved space and try again.
+        """
         for _ in range(ATTEMPTS - 1):
             try:
                 return write()

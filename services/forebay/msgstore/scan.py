@@ -17,7 +17,7 @@ BLOCK = 1 << 20
 
 
 PAGE = 4096
-"""The granularity at which unreadable data is skipped."""
+"""Bytes per read when a scan retries after a read error. Unreadable data is skipped in units of this size."""
 
 _EMPTY_SECTOR = bytes(512)
 
@@ -26,7 +26,7 @@ UNREADABLE = frozenset({errno.EIO, errno.ENOENT, errno.EBADMSG, errno.EUCLEAN})
 
 
 class ScannedRecord(NamedTuple):
-    """A valid record found in a file."""
+    """The file offset and header fields of a record whose checksum a `Scanner` has verified."""
 
     offset: int
     size: int
@@ -49,11 +49,11 @@ class Damage(NamedTuple):
     id: str
     """The message ID in hex if the record header is still readable, otherwise empty."""
     torn: bool
-    """The range is at the end of the file, so it is probably an unconfirmed write that a crash interrupted."""
+    """Whether the range is at the end of the file, and so probably an unconfirmed write that a crash interrupted."""
 
     @property
     def place(self) -> str:
-        """Identifies it for `DamageLog.add_places`."""
+        """A string that identifies this damage, so that `DamageLog.add_places` counts it only once."""
         return f"{self.file} {self.offset} {self.size}"
 
     def describe(self) -> str:
@@ -65,10 +65,17 @@ class Scanner:
     """Finds the valid records of one file. Once `blocks` is exhausted, `damages` lists the skipped ranges."""
 
     def __init__(self, file: Readable, codec: Codec, *, bodies: bool = True, start: int = FILE_HEAD_SIZE) -> None:
-        """Without `bodies`, a large record is verified block by block, and `body` and `starts` cannot be used."""
+        """Prepare to scan the records of `file`, beginning at the offset `start`.
+
+        If `bodies` is false, a large record is verified piece by piece instead of being loaded whole. The methods
+        `body` and `starts` cannot be used then.
+        """
         self._bodies = bodies
         self.first_hole: int | None = None
-        """Offset of the first skipped range that looks unwritten. A power loss can keep the later part of a write."""
+        """File offset of the first damaged range that looks as if it was never written, or None.
+
+        A power loss can leave such a hole, by keeping only the later part of a write.
+        """
         self.damages: list[Damage] = []
         self._file = file
         self._codec = codec
@@ -167,7 +174,11 @@ class Scanner:
         return crc
 
     def _resynchronize(self, data: bytes, at: int, id: str) -> int:
-        """Skip to the next marker, or to the first offset where one could extend into the unread data."""
+        """Record the damage at `at`, and return the offset in `data` at which scanning continues.
+
+        That is the next record marker, the bytes that start every record. If `data` has none and the file continues,
+        its last few bytes are scanned again, because a marker may begin there.
+        """
         next_at = data.find(self._codec.marker, at + 1)
         if next_at < 0:
             last = self._at + len(data) == self._end
@@ -190,7 +201,10 @@ class Scanner:
 
 
 def guess_marker(file: Readable) -> bytes | None:
-    """Return the marker of a file's first record if that record is valid. Used when the file header is damaged."""
+    """Return the random bytes (marker) that start each record, as read from the file's first record.
+
+    Return None if that record is invalid. This is used when the file header, which also has the marker, is damaged.
+    """
     marker = file.pread(MARKER_SIZE, FILE_HEAD_SIZE)
     if len(marker) == MARKER_SIZE and next(Scanner(file, Codec(marker)).blocks(), None):
         return marker

@@ -1,4 +1,7 @@
-"""Verifies, slowly and in the background, the segment files that a start has not read."""
+"""Scans queue index segment files for damage, slowly and in the background.
+
+It covers the files that recovery did not read at startup.
+"""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -10,23 +13,27 @@ from forebay.runtime.tasks import finished, in_thread
 from forebay.util.library_log import LibraryLogger
 
 PAUSE_SECONDS = 30.0
-"""The time before each pass over the indexes. The first lets the clients return."""
+"""Delay before each pass over the indexes. The first delay lets clients reconnect after a start."""
 BYTES_PER_SECOND = 4 << 20
 MIN_STEP_BYTES = 64 << 10
-"""A smaller file counts as this size."""
+"""A smaller file counts as this many bytes toward the rate limit of the background scan for damage."""
 
 log = LibraryLogger(__name__)
 
 
 class Scrubber:
-    """Finds damage that no consumer would meet for a long time, such as that of a mirror. `indexes` lists the open."""
+    """Scans queue indexes for damaged records in the background.
+
+    This finds damage in data that no consumer will read soon, for example on a mirror pod. The function `indexes`
+    returns the open indexes.
+    """
 
     def __init__(self, indexes: Callable[[], Sequence[QueueIndex]]) -> None:
         self._indexes = indexes
         self._task: asyncio.Task[None] | None = None
 
     def start(self, clock: Clock) -> None:
-        """Start on the running event loop."""
+        """Start the background scan of the queue indexes, as a task on the running event loop."""
         self._task = asyncio.ensure_future(self._run(clock))
 
     async def stop(self) -> None:

@@ -9,7 +9,7 @@ from forebay.msgstore.errors import StoreClosedError
 
 
 class Worker:
-    """Create and use it on one event loop."""
+    """Runs blocking functions in order on one thread. Create and use it on one event loop."""
 
     def __init__(self, name: str) -> None:
         self._loop = asyncio.get_running_loop()
@@ -19,7 +19,7 @@ class Worker:
         self._thread.start()
 
     def run(self, work: Callable[[], None]) -> "asyncio.Future[None]":
-        """Return the outcome of the work, which is done even if that is cancelled."""
+        """Queue `work`, and return a future for its outcome. The work runs even if the future is cancelled."""
         if self._closed:
             raise StoreClosedError("the store is closed: reopen it")
         done = self._loop.create_future()

@@ -1,4 +1,7 @@
-"""Bodies that are durable in the write-ahead log. Most lose their references before they need a message file."""
+"""Keeps message bodies in memory while their only durable copy is in the write-ahead log.
+
+Most messages are consumed so soon that their bodies never have to be written to a message file.
+"""
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -9,11 +12,15 @@ from forebay.msgstore.record import HEAD_SIZE
 
 
 class DeferredBodies:
-    """Bodies in memory, with reference counts. If a message file has one too, the two counts add up. Thread-safe."""
+    """The message bodies that are kept in memory until they are written to a message file. Thread-safe.
+
+    Each body has a reference count. If the same body is in a message file too, its total count is the sum of the count
+    here and the count in the message index.
+    """
 
     def __init__(self) -> None:
         self.size_bytes = 0
-        """The size that their records would have."""
+        """Bytes that the message bodies in memory will take, with headers, once written to a message file."""
         self._lock = Lock()
         self._bodies: dict[bytes, bytes] = {}
         self._references: dict[bytes, int] = {}
@@ -22,7 +29,10 @@ class DeferredBodies:
         return len(self._bodies)
 
     def add(self, puts: Iterable[Put]) -> None:
-        """Add bodies, or references to them."""
+        """Keep message bodies in memory until they are written to message files.
+
+        If a body is already here, only increase its reference count.
+        """
         with self._lock:
             for id, parts, references in puts:
                 if id not in self._bodies:
@@ -31,17 +41,20 @@ class DeferredBodies:
                 self._references[id] = self._references.get(id, 0) + references
 
     def ids(self) -> list[bytes]:
-        """Return the IDs of all bodies, oldest first."""
+        """Return the IDs of the message bodies that wait to be written to message files, oldest first."""
         with self._lock:
             return list(self._bodies)
 
     def find(self, ids: Sequence[bytes]) -> dict[bytes, bytes]:
-        """Return those of these bodies that are here."""
+        """Return, by ID, the bodies that this object has in memory for `ids`. Other IDs are omitted."""
         with self._lock:
             return {id: self._bodies[id] for id in ids if id in self._bodies}
 
     def release(self, ids: Sequence[bytes]) -> list[bytes]:
-        """Remove one reference from each ID, and return the IDs that have none here."""
+        """Remove one reference from each in-memory body, and return the IDs that have no body in memory.
+
+        A body is dropped with its last reference.
+        """
         others = []
         with self._lock:
             for id in ids:
@@ -55,7 +68,11 @@ class DeferredBodies:
         return others
 
     def hand_over(self, ids: Sequence[bytes], count: Callable[[list[tuple[bytes, int]]], Sequence[bool]]) -> None:
-        """Pass the references of bodies to `count`, and drop those for which it returns True."""
+        """Stop keeping bodies in memory once they are in message files, and transfer their reference counts.
+
+        `count` adds the references to the message index, and returns for each body whether the index has it. Only those
+        bodies are dropped from memory.
+        """
         with self._lock:
             references = [(id, self._references[id]) for id in ids if id in self._references]
             for (id, _), stored in zip(references, count(references), strict=True):
@@ -63,7 +80,10 @@ class DeferredBodies:
                     self._drop(id)
 
     def recount(self, references: Iterable[tuple[bytes, int]]) -> Iterator[tuple[bytes, int]]:
-        """Yield the references to other bodies. Once all have been read, replace the counts."""
+        """Replace the reference counts of the bodies in memory with those in `references`, a series of (ID, count).
+
+        Yield the pairs that refer to other bodies. The counts change once the iterator is exhausted.
+        """
         counts: Counter[bytes] = Counter()
         for id, count in references:
             if id in self._bodies:

@@ -33,14 +33,17 @@ _EPOCH = Struct("<I")
 _FILE = Struct("<QQQ")
 
 _Values = dict[bytes, tuple[Address, int, int, int]]
-"""Address, size, references and epoch by ID."""
+"""Decoded index entries: maps a message ID to its (address, body size, reference count, epoch).
+
+A reference count from an earlier epoch is treated as 0.
+"""
 
 
 INITIAL_MAP_SIZE = 64 << 20
-"""In bytes. The map doubles whenever it is full."""
+"""Initial size of LMDB's memory map in bytes. The map doubles whenever it is full."""
 
 RELEASE_BYTES = 256 << 10
-"""Taken from the reserve each time that a transaction does not fit."""
+"""Bytes released from the disk reserve each time that a transaction does not fit."""
 
 T = TypeVar("T")
 
@@ -105,9 +108,11 @@ def _failed(error: lmdb.Error) -> StoreFailedError:
 
 
 class DiskIndex:
-    """A `MessageIndex` stored in a directory that it owns exclusively. Call `begin` before any other method.
+    """An index of the stored message bodies that is kept on disk, in an LMDB database.
 
-    Raises `StoreFailedError` on disk errors. The next start rebuilds the index.
+    Nothing else may use its directory. Call `begin` before any other method.
+
+    Raises `StoreFailedError` on disk errors. The next start then rebuilds the index.
     """
 
     @renamed(folder="directory")
@@ -122,7 +127,10 @@ class DiskIndex:
         return self._used
 
     def begin(self, mark: bytes | None) -> dict[int, FileUsage] | None:
-        """See `MessageIndex`."""
+        """Resume from the state that `keep` saved under the shutdown ID `mark`.
+
+        Return the live data of each message file. See `MessageIndex`.
+        """
         if mark is not None and self._directory.exists():
             with suppress(StoreFailedError):
                 self._opened = LmdbEnvironment(self._directory, self._reserve)
@@ -137,7 +145,10 @@ class DiskIndex:
         return None
 
     def keep(self, mark: bytes, files: dict[int, FileUsage]) -> bool:
-        """See `MessageIndex`."""
+        """Save the index at shutdown, so that the next start can reuse it.
+
+        `mark` is the ID of this shutdown, and `files` says how much of each message file is in use.
+        """
         packed = b"".join(_FILE.pack(number, *usage) for number, usage in files.items())
 
         def write(transaction: lmdb.Transaction) -> None:
@@ -150,7 +161,7 @@ class DiskIndex:
         return True
 
     def close(self) -> None:
-        """See `MessageIndex`."""
+        """Release all resources. See `MessageIndex`."""
         if self._opened is not None:
             self._opened.close()
             self._opened = None
@@ -163,20 +174,23 @@ class DiskIndex:
 
     # Entries
     def find(self, ids: Sequence[bytes]) -> list[Location | None]:
-        """See `MessageIndex`."""
+        """Return the disk address and body size of each message ID, or None for an unknown ID."""
         found = self._tree.read(lambda transaction: self._get(transaction, ids))
         entries = map(found.get, ids)
         return [entry[:2] if entry else None for entry in entries]
 
     def insert(self, entries: Iterable[tuple[bytes, Address, int, int]]) -> None:
-        """See `MessageIndex`."""
+        """Add new messages to the index, each as (ID, disk address, body size, reference count)."""
         packed = [(id, _VALUE.pack(address, size, refs, self._epoch)) for id, address, size, refs in entries]
         if packed:
             self._tree.write(lambda transaction: self._put(transaction, packed))
             self._used += len(packed)
 
     def count(self, counts: Sequence[tuple[bytes, int]]) -> list[bool]:
-        """See `MessageIndex`."""
+        """Increase the reference counts of messages, given as (ID, increase).
+
+        Return for each whether it is in the index.
+        """
 
         def write(transaction: lmdb.Transaction) -> list[bool]:
             found = self._get(transaction, [id for id, _ in counts])
@@ -190,7 +204,10 @@ class DiskIndex:
         return self._tree.write(write) if counts else []
 
     def release(self, ids: Sequence[bytes]) -> list[Location]:
-        """See `MessageIndex`."""
+        """Decrease the reference count of each message by one.
+
+        Delete the messages that reach 0 from the index, and return their disk locations.
+        """
 
         def write(transaction: lmdb.Transaction) -> list[Location]:
             found = self._get(transaction, ids)
@@ -215,7 +232,10 @@ class DiskIndex:
         return released
 
     def move(self, moves: Sequence[tuple[bytes, Address, Address]]) -> list[bool]:
-        """See `MessageIndex`."""
+        """Update the disk addresses of moved messages, given as (ID, old address, new address).
+
+        A message is skipped unless it still has the old address. Return for each whether it was updated.
+        """
 
         def write(transaction: lmdb.Transaction) -> list[bool]:
             found = self._get(transaction, [id for id, _, _ in moves])
@@ -232,7 +252,7 @@ class DiskIndex:
         return self._tree.write(write) if moves else []
 
     def delete_object(self, id: bytes, old: Address) -> int | None:
-        """See `MessageIndex`."""
+        """Delete an entry if its address is still `old`, and return its body size. See `MessageIndex`."""
 
         def write(transaction: lmdb.Transaction) -> int | None:
             entry = self._get(transaction, [id]).get(id)
@@ -246,15 +266,19 @@ class DiskIndex:
         return size
 
     def forget_counts(self) -> None:
-        """Reset all reference counts in constant time, by starting a new epoch."""
+        """Set the reference count of every message to zero, in constant time.
+
+        Each count is stored with an epoch number. This starts a new epoch, and counts from older epochs are read as
+        zero.
+        """
         self._epoch += 1
 
     def unowned(self) -> Iterator[list[bytes]]:
-        """See `MessageIndex`."""
+        """Yield the IDs of the messages whose reference count is zero, one list at a time."""
         return ([entry.id for entry in page if not entry.refs] for page in self.pages())
 
     def pages(self) -> Iterator[list[IndexEntry]]:
-        """Yield all entries in pages, ordered by ID."""
+        """Yield the index entry of every stored message, in lists of limited size, ordered by message ID."""
         start = b""
         while page := self._tree.read(partial(self._page, start)):
             yield page

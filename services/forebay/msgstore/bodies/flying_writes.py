@@ -10,7 +10,7 @@ class Put(NamedTuple):
     """A request to store a message, or to add references if it is already stored."""
 
     id: bytes
-    """16 bytes."""
+    """The message's ID, 16 bytes long."""
     parts: Sequence[Buffer]
     """The body, as buffers to concatenate."""
     refs: int = 1
@@ -18,7 +18,10 @@ class Put(NamedTuple):
 
 
 class FlyingWrite:
-    """A `Put` in progress. `refs` decreases if the message is removed before the write completes."""
+    """A message that was submitted to the store and is still being written.
+
+    Its reference count, `refs`, decreases if the message is removed meanwhile.
+    """
 
     __slots__ = ("fresh", "id", "parts", "refs", "size")
 
@@ -26,7 +29,7 @@ class FlyingWrite:
         self.id, self.parts, self.refs = put
         self.size = len(self.parts[0]) if len(self.parts) == 1 else sum(map(len, self.parts))
         self.fresh = False
-        """The ID was not stored at admission, and no other write can store it first, so it needs no second lookup."""
+        """Whether the message ID is certain not to be stored yet, so that the writer need not look it up."""
 
     def body(self) -> bytes:
         """Return the body as one bytes object."""
@@ -34,18 +37,24 @@ class FlyingWrite:
 
 
 class FlyingWrites:
-    """The flying writes by message ID, in submission order. Not thread-safe."""
+    """The writes that have been submitted but not yet indexed, by message ID and in submission order.
+
+    Not thread-safe.
+    """
 
     def __init__(self) -> None:
         self._first: dict[bytes, FlyingWrite] = {}
         self._later: dict[bytes, list[FlyingWrite]] = {}
-        """Further writes of the same ID. These are rare, so a list for every ID would be wasteful."""
+        """The second and later writes in progress for a message ID.
+
+        They are kept apart from the first write because they are rare, and a list for every ID would be wasteful.
+        """
 
     def __bool__(self) -> bool:
         return bool(self._first)
 
     def add(self, write: FlyingWrite) -> bool:
-        """Register a write. Return False if another write of the same ID is flying."""
+        """Record that a message is being written. Return False if another write of the same ID is in progress."""
         first = self._first.setdefault(write.id, write)
         if first is write:
             return True
@@ -54,7 +63,10 @@ class FlyingWrites:
         return False
 
     def add_all(self, writes: Sequence[FlyingWrite]) -> list[bool]:
-        """Register writes, and return the result of `add` for each."""
+        """Record that these messages are being written.
+
+        The result for a message is False if another write of the same ID is in progress.
+        """
         by_id = {write.id: write for write in writes}
         if len(by_id) < len(writes) or not self._first.keys().isdisjoint(by_id):
             return [self.add(write) for write in writes]
@@ -71,7 +83,7 @@ class FlyingWrites:
                 del first[write.id]
 
     def discard(self, write: FlyingWrite) -> None:
-        """Unregister a write that has completed or failed."""
+        """Stop tracking a message write, because it has completed or failed."""
         id = write.id
         later = self._later.get(id)
         if later is None:
@@ -85,14 +97,15 @@ class FlyingWrites:
             del self._later[id]
 
     def cancel_all(self, ids: Sequence[bytes]) -> list[bytes]:
-        """Apply `cancel` to each ID, and return those for which it failed."""
+        """Remove one reference from a pending write of each ID, and return the IDs that have no such write."""
         first = self._first
         return [id for id in ids if id not in first or not self.cancel(id)]
 
     def cancel(self, id: bytes) -> bool:
-        """Remove one reference from a flying write of this ID. Return False if none has a reference left.
+        """Remove one reference from an in-progress write of this message ID, and return whether there was one.
 
-        Removes are absorbed here first, so an index entry that a flying write relies on cannot disappear.
+        The store removes references from in-progress writes first, and only then from its index. A write may skip a
+        body because the index already has it, and this order keeps that index entry from being deleted meanwhile.
         """
         write = self.find(id)
         if write is None:

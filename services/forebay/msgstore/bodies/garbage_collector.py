@@ -17,7 +17,10 @@ from forebay.msgstore.scan import ScannedRecord, Scanner
 from forebay.util.library_log import LibraryLogger
 
 YIELD_SECONDS = 50e-6
-"""Sleep after each block, so that the event loop gets the GIL promptly."""
+"""Seconds that the garbage collector sleeps after each block of a file.
+
+The pause lets the event loop get the GIL promptly.
+"""
 
 RETRY_SECONDS = 1.0
 """Delay before retrying a collection that ran out of disk space or file descriptors."""
@@ -69,12 +72,15 @@ class Collector:
         self._thread.start()
 
     def collect_lone_file(self, min_garbage: int) -> None:
-        """Let the next collection compact a file that has no partner, if it has this many bytes of garbage."""
+        """Let the next garbage collection compact a single file that has at least `min_garbage` bytes of garbage.
+
+        Normally the collector only merges pairs of files.
+        """
         self._lone_garbage = min_garbage
         self._work.set()
 
     def close(self) -> None:
-        """Stop the thread after the current pair of files."""
+        """Stop the garbage collection thread, and wait until it has finished the files that it is merging."""
         self._closed = True
         self._throttle.set_idle(idle=True)
         self._work.set()
@@ -97,7 +103,10 @@ class Collector:
                 )
 
     def collect(self) -> bool:
-        """Do all pending work, on any thread. Return False if an error, such as a full disk, interrupted it."""
+        """Run garbage collection until no file is left to merge or delete. Any thread may call this.
+
+        Return False if an error, such as a full disk, interrupted it.
+        """
         self._delete_files()
         lone_garbage, self._lone_garbage = self._lone_garbage, None
         while not self._closed and self._writer.failed is None:
@@ -141,7 +150,11 @@ class Collector:
         return True
 
     def _copy_pair(self, pair: Sequence[MessageFile]) -> None:
-        """Copy, verify, sync and update the index before retiring the sources, so that a crash loses nothing."""
+        """Copy the records that are still in use from the files in `pair` to one new message file.
+
+        The copy is verified and synced, and the index is pointed to it. Only then are the old files scheduled for
+        deletion, so that a crash loses nothing.
+        """
         target = self._factory.create()
         try:
             moves = [move for source in pair for move in self._copy(source, target)]
@@ -159,7 +172,10 @@ class Collector:
         self._shared.stats.gc_runs += 1
 
     def _copy(self, source: MessageFile, target: MessageFile) -> list[_Move]:
-        """Copy a file's live records. A file that has vanished from the disk has none."""
+        """Copy the records still in use from `source` to `target`, and return their old and new addresses.
+
+        Nothing is copied if the source file has vanished from the disk.
+        """
         moves: list[_Move] = []
         if source.handle is None:
             return moves
@@ -182,7 +198,10 @@ class Collector:
         return moves
 
     def _verify(self, target: MessageFile, moves: list[_Move]) -> None:
-        """Read the copies back before the sources are deleted."""
+        """Read the copied records back from `target`, and raise `OSError` if they are not the expected ones.
+
+        This is done before the source files are deleted.
+        """
         copied = [
             (found.id, make_address(target.number, found.offset), found.size)
             for block in Scanner(target.opened, self._codec, bodies=False).blocks(yield_gil)
@@ -193,7 +212,7 @@ class Collector:
 
 
 def _adjacent(records: Iterable[ScannedRecord]) -> list[list[ScannedRecord]]:
-    """Group records into contiguous runs."""
+    """Group consecutive records that lie next to each other in the file, with no gap between them."""
     runs: list[list[ScannedRecord]] = []
     end = -1
     for found in records:

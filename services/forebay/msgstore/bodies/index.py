@@ -7,7 +7,7 @@ OFFSET_BITS = 32
 OFFSET_MASK = (1 << OFFSET_BITS) - 1
 
 Address = int
-"""A record's position: its file number shifted left by 32 bits, plus its offset."""
+"""A stored message's position on disk: its file number shifted left by 32 bits, plus its file offset."""
 
 Location = tuple[Address, int]
 """A record's address and body size."""
@@ -22,40 +22,46 @@ class IndexEntry(NamedTuple):
     """The index's entry for one message."""
 
     id: bytes
-    """16 bytes."""
+    """The message's ID, 16 bytes long."""
     address: Address
     size: int
     """Body size in bytes."""
     refs: int
-    """Reference count."""
+    """The message's reference count. The message is deleted when its last reference is released."""
 
 
 class FileUsage(NamedTuple):
-    """The live records in one message file."""
+    """How much of one message file is still in use: the size and number of its referenced messages."""
 
     live: int
-    """Their total size in bytes."""
+    """Total size of the live records in bytes."""
     messages: int
 
 
 class MessageIndex(Protocol):
-    """An index from message ID to location and reference count.
+    """An index that maps each stored message's ID to its disk location and reference count.
 
-    The store calls it under its own lock, so implementations need not be thread-safe. The writer inserts and counts,
-    garbage collection moves and deletes, and readers only find. Looking up a missing ID must be cheap.
+    The message store calls it under its own lock, so implementations need not be thread-safe. The writer adds messages
+    and references, garbage collection moves and deletes messages, and readers only look them up. Looking up a missing
+    ID must be cheap.
     """
 
     def __len__(self) -> int: ...
 
     def begin(self, mark: bytes | None) -> dict[int, FileUsage] | None:
-        """Resume from the state that `keep` saved under `mark`, and return its file usage. Called first.
+        """Resume from the state that `keep` saved under the shutdown ID `mark`.
+
+        Return the live data of each message file. This is the first method to be called.
 
         If there is no such state, discard any content and return None.
         """
         ...
 
     def keep(self, mark: bytes, files: dict[int, FileUsage]) -> bool:
-        """Persist the final state under a shutdown mark. Return False if the index cannot be persisted."""
+        """Persist the final state under `mark`, the ID of this shutdown.
+
+        Return False if the index cannot be persisted.
+        """
         ...
 
     def close(self) -> None:
@@ -67,26 +73,40 @@ class MessageIndex(Protocol):
         ...
 
     def insert(self, entries: Iterable[tuple[bytes, Address, int, int]]) -> None:
-        """Add entries, given as the fields of `IndexEntry`. Their IDs must not be in the index."""
+        """Add new messages to the index, each as (ID, disk address, body size, reference count).
+
+        Their IDs must not be in the index yet.
+        """
         ...
 
     def count(self, counts: Sequence[tuple[bytes, int]]) -> list[bool]:
-        """Add references to each ID, and return whether each was found."""
+        """Increase the reference counts of messages, given as (ID, increase).
+
+        Return for each whether it is in the index.
+        """
         ...
 
     def release(self, ids: Sequence[bytes]) -> list[Location]:
-        """Remove one reference from each ID. Delete entries that have none left, and return their locations.
+        """Decrease the reference count of each message by one.
+
+        Delete the messages that reach 0 from the index, and return their disk locations.
 
         Unknown IDs are ignored.
         """
         ...
 
     def move(self, moves: Sequence[tuple[bytes, Address, Address]]) -> list[bool]:
-        """Change each ID's address from old to new if it still has the old one, and return whether each was changed."""
+        """Update the disk addresses of moved messages, given as (ID, old address, new address).
+
+        A message is skipped unless it still has the old address. Return for each whether it was updated.
+        """
         ...
 
     def delete_object(self, id: bytes, old: Address) -> int | None:
-        """Delete an entry if its address is still `old`, and return its body size. Otherwise return None."""
+        """Remove a message from the index if its disk address is still `old`.
+
+        Return its body size, or None if nothing was removed.
+        """
         ...
 
     def forget_counts(self) -> None:
@@ -94,7 +114,7 @@ class MessageIndex(Protocol):
         ...
 
     def unowned(self) -> Iterator[list[bytes]]:
-        """Yield the IDs of all unreferenced entries, in pages."""
+        """Yield the IDs of the messages whose reference count is zero, one list at a time."""
         ...
 
     def pages(self) -> Iterator[list[IndexEntry]]:

@@ -10,9 +10,9 @@ log = LibraryLogger(__name__)
 
 
 class MessageFile:
-    """The size and state of one message file.
+    """The size and state of one file of message bodies.
 
-    Guarded by the shared state's lock, except for appending to `handle` and updating `size`.
+    Hold `SharedState.lock` to use it. Appending to `handle` and updating `size` do not need the lock.
     """
 
     __slots__ = ("count", "handle", "live", "locked", "name", "number", "readers", "retired", "sealed", "size")
@@ -23,17 +23,17 @@ class MessageFile:
         self.size = FILE_HEAD_SIZE
         """File size in bytes, counting only complete writes."""
         self.live = 0
-        """Bytes of the records that the index points to."""
+        """Bytes of the messages in this file that are still in use, including their headers."""
         self.count = 0
-        """Number of those records."""
+        """Number of messages in this file that are still in use."""
         self.readers = 0
         self.handle: File | None = None
         self.sealed = False
-        """Closed for appending."""
+        """Whether the file is closed for appending."""
         self.locked = False
-        """Being garbage collected."""
+        """Whether the file is being garbage collected."""
         self.retired = False
-        """To be deleted once it has no readers."""
+        """Whether the file is to be deleted once it has no readers."""
 
     @property
     def opened(self) -> File:
@@ -49,16 +49,16 @@ class MessageFile:
 
     @property
     def mostly_garbage(self) -> bool:
-        """Whether more than half of the file is garbage."""
+        """Whether deleted or damaged messages take more than half of the file."""
         return self.garbage > self.live
 
     def add_live(self, size: int, count: int = 1) -> None:
-        """Account for records added to the index."""
+        """Count `count` more messages of this file as in use. `size` is their total size on disk in bytes."""
         self.live += size
         self.count += count
 
     def drop_live(self, size: int, count: int = 1) -> None:
-        """Account for records removed from the index."""
+        """Count `count` messages of this file as no longer in use. `size` is their total size on disk in bytes."""
         self.live -= size
         self.count -= count
 
@@ -87,7 +87,10 @@ class FileHandleCache:
         self.trim()
 
     def trim(self) -> None:
-        """Close idle files, earliest opened first, until the limit is met."""
+        """Close message files until the limit on open files is met, starting with the earliest opened.
+
+        Files that are being read or appended to stay open.
+        """
         surplus = len(self._open) - self._limit
         if surplus > 0:
             idle = [file for file in self._open.values() if file.sealed and not file.readers]

@@ -21,7 +21,10 @@ MAX_READ_BYTES = 1 << 20
 """Maximum size of one read, unless a single record is larger."""
 
 MAX_GAP_BYTES = 4096
-"""Reading over this much garbage between two records is cheaper than another system call."""
+"""Largest gap between two records that one read spans.
+
+Reading that much garbage is cheaper than another system call.
+"""
 
 
 class CacheState(Enum):
@@ -36,7 +39,7 @@ COLD: Final = CacheState.COLD
 Body = bytes | Literal[CacheState.COLD] | None
 
 _ReadTarget = tuple[Address, int, int]
-"""Address, body size and position among the requested IDs."""
+"""One message to read: its disk address, its body size, and its index in the list of requested IDs."""
 
 _SUM_AND_TAIL = Struct(f">I{HEAD_SIZE - CHECKSUM_START}s")
 _SUM_AND_TAIL_SIZE = _SUM_AND_TAIL.size
@@ -66,7 +69,10 @@ class Reader:
         self._pool = ThreadPoolExecutor(1, "msgstore-reader")
 
     def read(self, ids: Sequence[bytes], *, wait: bool) -> list[Body]:
-        """Return verified bodies in the order of the IDs; see `MessageStore.read`. With `wait`, block on cold data."""
+        """Read message bodies in the order of `ids`, and verify their checksums.
+
+        A body that is not in the page cache is returned as `COLD`, unless `wait` is true. See `MessageStore.read`.
+        """
         shared = self._shared
         locations, files, flying = shared.pin(ids)
         request = _Request(ids, self._take_buffer(), wait)
@@ -82,7 +88,10 @@ class Reader:
         return request.bodies
 
     async def fetch(self, ids: Sequence[bytes]) -> list[bytes | None]:
-        """Like `read`, but read cold bodies on a thread instead of returning `COLD`."""
+        """Read message bodies without blocking the event loop.
+
+        Bodies that are not in the page cache are read on a thread. The result is None for a missing or damaged message.
+        """
         bodies = self.read(ids, wait=False)
         cold = [position for position, body in enumerate(bodies) if body is COLD]
         if cold:
@@ -125,7 +134,10 @@ class Reader:
             self._decode(request, run, buffer[:done])
 
     def _read_large(self, request: _Request, target: _ReadTarget, file: MessageFile) -> None:
-        """Read a record that exceeds the buffer directly into its result, so that it is in memory only once."""
+        """Read a message that is too large for the read buffer.
+
+        The body is read directly into the result, so that it is in memory only once.
+        """
         address, size, position = target
         handle, start, head = file.opened, address & OFFSET_MASK, request.buffer[:HEAD_SIZE]
         # Its two ends stand for the whole in deciding whether it is cached.
@@ -144,7 +156,7 @@ class Reader:
             self._shared.discard_damaged(request.ids[position], address, "checksum mismatch")
 
     def _read_individually(self, request: _Request, run: list[_ReadTarget], file: MessageFile, error: OSError) -> None:
-        """Retry a failed read record by record, so that a bad block costs only its own records.
+        """Retry a failed read one record at a time, so that a bad disk block loses only its own records.
 
         Errors that do not indicate lost data are raised.
         """
@@ -158,7 +170,7 @@ class Reader:
             self._shared.discard_damaged(request.ids[position], address, str(error))
 
     def _decode(self, request: _Request, run: list[_ReadTarget], data: memoryview) -> None:
-        """Verify and extract the bodies of a run. This is the hottest loop, so it avoids function calls."""
+        """Verify and extract the bodies of adjacent records. This is the hottest loop, so it avoids function calls."""
         ids, bodies = request.ids, request.bodies
         head, started = _SUM_AND_TAIL.unpack_from, self._codec.start
         base = run[0][0] - HEAD_SIZE
@@ -181,7 +193,7 @@ class Reader:
 
 
 def _runs(locations: list[Location | None]) -> list[list[_ReadTarget]]:
-    """Sort locations into disk order and group them into single reads."""
+    """Sort the requested messages by disk address, and group neighbors that one system call can read."""
     wanted = [(location[0], location[1], position) for position, location in enumerate(locations) if location]
     wanted.sort()
     starts: list[int] = []

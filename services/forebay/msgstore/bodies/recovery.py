@@ -31,11 +31,14 @@ from forebay.runtime.python_gc import collection_paused
 from forebay.util.library_log import LibraryLogger
 
 _make_entry: Callable[[tuple[bytes, int, int, int]], IndexEntry] = partial(tuple.__new__, IndexEntry)
-"""Equivalent to `IndexEntry._make` but twice as fast. It is called for every message."""
+"""Creates an `IndexEntry` from a tuple, twice as fast as `IndexEntry._make`. Recovery calls it for every message."""
 
 _NAME = re.compile(r"(\d{10})\.messages")
 GUARD_NUMBER = 0
-"""The number of a file that holds no messages; see `wal.files`."""
+"""File number of a placeholder message file, which holds no messages.
+
+The write-ahead log creates that file to stop old releases from opening the data; see `wal.files`.
+"""
 
 log = LibraryLogger(__name__)
 
@@ -46,23 +49,26 @@ def snapshot_name(directory: str) -> str:
 
 
 def kept_name(directory: str) -> str:
-    """Return the path of the entry-less snapshot that is written instead if the index persists itself."""
+    """Return the path of the shutdown snapshot for a message index that stores its own entries on disk.
+
+    That snapshot contains no entries, and is written in place of the normal one.
+    """
     return f"{directory}/index.kept"
 
 
 @dataclass
 class RecoveredState:
-    """The state that the writer resumes from."""
+    """What the message store needs after recovery to continue writing, such as the file to append to."""
 
     codec: Codec
     stamp: int
-    """The stamp of the next record."""
+    """The serial number to give the next record that is written."""
     current: MessageFile | None
     """The file to append to, if any."""
 
 
 class Recovery:
-    """Fills an empty shared state when a store is opened."""
+    """Rebuilds a message store's index and list of files (its `SharedState`) when the store is opened."""
 
     def __init__(self, disk: Disk, directory: str, shared: SharedState) -> None:
         self.report = RecoveryReport()
@@ -113,7 +119,7 @@ class Recovery:
         return saved.files == {number: file.size for number, file in files.items()}
 
     def _load_snapshot(self, file_size: int) -> RecoveredState | None:
-        """Resume from a clean shutdown, or return None if there was none."""
+        """Load the message index that a clean shutdown saved. Return None if there is no usable one."""
         index = self._shared.index
         saved, kept = (self._saved(name(self._directory)) for name in (snapshot_name, kept_name))
         usage = index.begin(kept.mark if kept else None)
@@ -152,7 +158,10 @@ class Recovery:
         return RecoveredState(Codec(saved.marker), saved.stamp, current)
 
     def _read_all(self, heads: dict[int, FileHead | None]) -> RecoveredState:
-        """Scan every file. Also sync them, because the store now relies on data that may only be in the page cache."""
+        """Recover the store by scanning every message file.
+
+        Each file is also synced, because the store now relies on data that may only be in the page cache.
+        """
         codec = Codec(self._marker(heads))
         for number, file in sorted(self._shared.files.items()):
             self._shared.pin_files([file])
@@ -187,7 +196,11 @@ class Recovery:
             self._insert_found(file, fresh)
 
     def _fresh(self, block: list[ScannedRecord], locations: dict[bytes, Location | None]) -> list[ScannedRecord]:
-        """Return the newest record of each ID in a block, unless the index already has a newer one."""
+        """Return the scanned messages in `block` that should be added to the index.
+
+        Only the newest copy of each message ID counts. It is left out if the index already has a copy that is at least
+        as new.
+        """
         # Within one file the later record is newer, because garbage collection copies each ID only once.
         newest = {found.id: found for found in block}
         return [
@@ -203,7 +216,10 @@ class Recovery:
         file.add_live(sum(sizes) + HEAD_SIZE * len(fresh), len(fresh))
 
     def _displace(self, found: ScannedRecord, location: int, size: int) -> bool:
-        """Remove the indexed record if `found` is newer, and return whether it was removed."""
+        """Remove a message's older copy from the index if the scanned copy `found` is newer.
+
+        Return whether it was removed.
+        """
         other = self._shared.files[location >> OFFSET_BITS]
         self._shared.pin_files([other])
         try:
@@ -217,7 +233,10 @@ class Recovery:
         return True
 
     def _marker(self, heads: dict[int, FileHead | None]) -> bytes:
-        """Return the most common marker in the file headers or, if all are damaged, that of the first valid record."""
+        """Return the store's record marker, the random bytes that start each record.
+
+        It is the most common one in the file headers or, if all are damaged, that of the first valid record.
+        """
         known = Counter(head.marker for head in heads.values() if head)
         if known:
             return known.most_common(1)[0][0]

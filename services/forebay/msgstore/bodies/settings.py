@@ -10,10 +10,10 @@ class StoreSettings:
     """Size limits of a message store, in bytes unless noted."""
 
     file_size: int = 16 * MEBIBYTE
-    """A message file is closed when it reaches this size. The last message is never split and may exceed it."""
+    """Size at which a message file is closed. The last message is never split and may exceed it."""
     pending: int = 64 * MEBIBYTE
-    """`put` waits while this much data is submitted but not yet written."""
+    """Maximum bytes of messages that may wait to be written. Above this, `MessageStore.put` waits."""
     reserve: int = 32 * MEBIBYTE
-    """Free space that `put` does not use, so that garbage collection can run on a full disk."""
+    """Free space that only an urgent `put` may use, so that garbage collection can run on a full disk."""
     open_files: int = 256
     """Number of files kept open, in addition to those being read."""

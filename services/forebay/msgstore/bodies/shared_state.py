@@ -1,4 +1,4 @@
-"""State shared by a message store's threads: the index, the message files and the flying writes, under one lock."""
+"""State shared by a message store's threads under one lock: the index, the files and the writes in progress."""
 
 import heapq
 from collections import defaultdict
@@ -51,7 +51,12 @@ class SharedState:
         self.stats = stats
         self.wake: Callable[[], None] = lambda: None
         self.notes: set[bytes] = set()
-        """IDs of the owner's short-lived records, which the statistics count as garbage. Guarded by the lock."""
+        """IDs of the short-lived extra records that `MessageStore.put_blocking` wrote along with messages.
+
+        The statistics count them as garbage, not as messages.
+
+        Guarded by the lock.
+        """
         self._handles = handles
         self._flying_writes = FlyingWrites()
         self._numbers = 0
@@ -60,14 +65,17 @@ class SharedState:
         self._holds: set[str] = set()
         self._live_bytes = 0
         self._sealed_bytes = 0
-        """Size of the records in the files that are closed for appending, including the retired ones."""
+        """Bytes of data in the message files that are closed for appending.
+
+        This includes the files that await deletion.
+        """
         self._unsealed: dict[int, MessageFile] = {}
 
     # Writing
     def admit(self, writes: Sequence[FlyingWrite]) -> bool:
-        """Register the writes as flying and return True.
+        """Register message writes as in progress, and return True if they still have to be committed.
 
-        If all are already stored, add their references and return False.
+        If all of the messages are already stored, only add to their reference counts, and return False.
         """
         with self.lock:
             locations = self.index.find([write.id for write in writes])
@@ -79,7 +87,10 @@ class SharedState:
             return True
 
     def choose(self, writes: Sequence[FlyingWrite]) -> list[FlyingWrite]:
-        """Return the writes that must go to disk: those still referenced and not yet stored, one per ID."""
+        """Return the submitted messages that really have to be written to disk, at most one per ID.
+
+        Messages that are already stored, or were removed meanwhile, are left out.
+        """
         doubtful = [write.id for write in writes if not write.fresh]
         if not doubtful:
             return [write for write in writes if write.refs]
@@ -95,9 +106,10 @@ class SharedState:
         return list(chosen.values())
 
     def settle(self, writes: Sequence[FlyingWrite], written: dict[bytes, Location]) -> list[FlyingWrite]:
-        """Index the written messages, and add references to those that were already stored. Atomic per ID.
+        """Add newly written messages to the index, and add references to those that were already stored.
 
-        Return the writes to retry because their stored copy was found to be damaged meanwhile.
+        The update is atomic for each message ID. Return the writes that must be retried, because their stored copy was
+        found to be damaged meanwhile.
         """
         retry: list[FlyingWrite] = []
         for chunk in _chunks(writes):
@@ -127,17 +139,20 @@ class SharedState:
         return retry
 
     def abandon(self, writes: Sequence[FlyingWrite]) -> None:
-        """Unregister writes that failed."""
+        """Stop tracking these message writes as in progress, because they have failed."""
         with self.lock:
             self._flying_writes.discard_all(writes)
 
     def add_references(self, references: list[tuple[bytes, int]]) -> Sequence[bool]:
-        """Add to the counts of stored messages, and return for each whether it is stored."""
+        """Increase the reference counts of messages, given as (ID, increase). Return for each whether it is stored."""
         with self.lock:
             return self.index.count(references)
 
     def release(self, ids: Sequence[bytes]) -> None:
-        """Remove one reference from each ID, from a flying write if there is one. Atomic per ID."""
+        """Decrease the reference count of each message by one, atomically for each ID.
+
+        If the message is still being written, the reference is taken from that write.
+        """
         for chunk in _chunks(ids):
             with self.lock:
                 stored = self._flying_writes.cancel_all(chunk) if self._flying_writes else chunk
@@ -158,10 +173,11 @@ class SharedState:
     def pin(
         self, ids: Sequence[bytes]
     ) -> tuple[list[Location | None], dict[int, MessageFile], list[tuple[int, FlyingWrite]]]:
-        """Look up IDs and protect their files from deletion until `unpin`.
+        """Look up messages for reading, and protect their files from deletion until `unpin` is called.
 
-        Return the locations, the files by number, and (position, write) for each ID that is still flying. Raises
-        `OSError` if a file cannot be opened, for example at the file descriptor limit.
+        Return three things: the messages' disk locations, their files by number, and the writes still in progress. Each
+        write is paired with the index of its message in `ids`. Raises `OSError` if a file cannot be opened, for example
+        at the file descriptor limit.
         """
         with self.lock:
             locations = self.index.find(ids)
@@ -200,7 +216,7 @@ class SharedState:
             raise
 
     def unpin(self, files: Iterable[MessageFile]) -> None:
-        """Release pinned files."""
+        """End the protection from deletion that `pin` or `pin_files` gave these message files."""
         with self.lock:
             for file in files:
                 file.readers -= 1
@@ -216,7 +232,10 @@ class SharedState:
             self.stats.cold_reads += cold
 
     def discard_damaged(self, id: bytes, location: Address, reason: str) -> None:
-        """Remove a damaged record from the index and log it, unless it has been moved meanwhile."""
+        """Remove a damaged message from the index, and log it.
+
+        Do nothing if the message is no longer at the disk address `location`.
+        """
         with self.lock:
             size = self.index.delete_object(id, location)
             if size is None:
@@ -242,13 +261,13 @@ class SharedState:
             self._handles.adopt(file, handle)
 
     def forget_file(self, file: MessageFile) -> None:
-        """Unregister a file that no index entry points to. The caller deletes it."""
+        """Stop tracking a message file that holds no indexed messages. The caller deletes the file."""
         with self.lock:
             del self.files[file.number], self._unsealed[file.number]
             self._handles.close(file)
 
     def seal(self, files: Iterable[MessageFile]) -> None:
-        """Mark files as closed for appending, which makes them eligible for garbage collection."""
+        """Mark message files as closed for appending, which makes them eligible for garbage collection."""
         with self.lock:
             for file in files:
                 file.sealed = True
@@ -258,12 +277,15 @@ class SharedState:
             self._handles.trim()
 
     def count_recovered(self) -> None:
-        """Start the running total of live bytes, once recovery has filled the files."""
+        """Compute the total size of the messages that are in use.
+
+        Call it after recovery has loaded all message files.
+        """
         with self.lock:
             self._live_bytes = sum(file.live for file in self.files.values())
 
     def reopen(self, file: MessageFile) -> None:
-        """Make a recovered file appendable, instead of sealing it."""
+        """Open a message file that recovery has found, so that new messages can be appended to it."""
         with self.lock:
             file.sealed = False
             self._handles.open(file)
@@ -274,7 +296,10 @@ class SharedState:
             self._holds.add(reason)
 
     def allow(self, reason: str) -> None:
-        """Remove a hold. Garbage collection resumes when none is left."""
+        """Undo a call of `hold`, which suspended garbage collection for `reason`.
+
+        Collection resumes when no other reason remains.
+        """
         with self.lock:
             self._holds.discard(reason)
             self.wake()
@@ -306,7 +331,10 @@ class SharedState:
         self.wake()
 
     def deletable(self) -> list[MessageFile]:
-        """Close and return the retired files that have no readers. The caller deletes them."""
+        """Close and return the garbage-collected files that no reader uses any more.
+
+        The caller deletes them. No file is returned while garbage collection is suspended.
+        """
         with self.lock:
             if self._holds:
                 return []
@@ -318,9 +346,10 @@ class SharedState:
             return ready
 
     def lock_sources(self, lone_garbage: int | None = None) -> list[MessageFile]:
-        """Reserve the two files with the least live data among those that are more than half garbage.
+        """Choose the message files to garbage-collect next, mark them as locked, and return them.
 
-        If there is only one, reserve it if it has `lone_garbage` bytes of garbage.
+        These are the two files with the least live data among those that are more than half garbage. If there is only
+        one such file, it is chosen only if it has at least `lone_garbage` bytes of garbage.
         """
         with self.lock:
             files = heapq.nsmallest(2, self._gc_candidates.values(), key=lambda file: file.live)
@@ -332,14 +361,14 @@ class SharedState:
             return files
 
     def unlock(self, files: Iterable[MessageFile]) -> None:
-        """Release files whose collection failed."""
+        """Make message files available for garbage collection again, after a failed attempt to collect them."""
         with self.lock:
             for file in files:
                 file.locked = False
                 self._classify(file)
 
     def live_records(self, file: MessageFile, block: Sequence[ScannedRecord]) -> list[ScannedRecord]:
-        """Return the records of a block that the index still points to."""
+        """Return the messages in `block` that are still in use. `block` is the result of scanning a part of `file`."""
         live_records: list[ScannedRecord] = []
         for chunk in _chunks(block):
             with self.lock:
@@ -352,7 +381,10 @@ class SharedState:
         return live_records
 
     def drop_lost(self, file: MessageFile) -> None:
-        """Discard entries that still point into a file after all its valid records were moved. They are damaged."""
+        """Discard, as damaged, the index entries that still point into a garbage-collected file.
+
+        All valid records have been moved out of the file by then.
+        """
         if not file.count:
             return
         for page in self.pages():
@@ -361,7 +393,10 @@ class SharedState:
                     self.discard_damaged(entry.id, entry.address, "no valid record was found at its offset")
 
     def move(self, moves: Sequence[tuple[bytes, Address, Address, int]]) -> None:
-        """Point entries to their copies, given (ID, old address, new address, body size). Atomic per entry."""
+        """Update the index after garbage collection has copied records to another file.
+
+        Each item of `moves` is (ID, old address, new address, body size), and is applied atomically.
+        """
         for chunk in _chunks(moves):
             with self.lock:
                 moved = self.index.move([(id, old, new) for id, old, new, _ in chunk])
@@ -371,7 +406,7 @@ class SharedState:
                         self.files[new >> OFFSET_BITS].add_live(size + HEAD_SIZE)
 
     def retire(self, files: Iterable[MessageFile]) -> None:
-        """Schedule collected files for deletion once they have no readers."""
+        """Schedule garbage-collected message files for deletion once no reader uses them."""
         with self.lock:
             for file in files:
                 self._retire(file)
@@ -398,7 +433,7 @@ class SharedState:
         return missing
 
     def pages(self) -> Iterator[list[IndexEntry]]:
-        """Yield all index entries in pages. Atomic per page."""
+        """Yield the index entry of every stored message, in lists. The lock is held while each list is built."""
         return self._each(self.index.pages())
 
     def _each(self, pages: Iterator[list[T]]) -> Iterator[list[T]]:
@@ -410,17 +445,20 @@ class SharedState:
             yield page
 
     def sizes(self) -> dict[int, int]:
-        """Return the size of each file on disk, by number."""
+        """Return the size in bytes of each message file, by file number."""
         with self.lock:
             return {file.number: file.size for file in (*self.files.values(), *self._retired)}
 
     def keep(self, mark: bytes) -> bool:
-        """Persist the index under a shutdown mark. Return False if the index does not support that."""
+        """Persist the index under `mark`, the ID of this shutdown. Return False if the index does not support that."""
         with self.lock:
             return self.index.keep(mark, self.usage())
 
     def usage(self) -> dict[int, FileUsage]:
-        """Return the live records of each file, by number. The caller holds the lock."""
+        """Return the size and number of the messages in use in each file, by file number.
+
+        The caller must hold the lock.
+        """
         return {file.number: FileUsage(file.live, file.count) for file in self.files.values()}
 
     def close(self) -> None:

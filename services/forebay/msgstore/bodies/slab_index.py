@@ -1,6 +1,7 @@
-"""The in-memory message index: open-addressing hash tables over flat integer arrays.
+"""The in-memory index that maps the IDs of stored messages to their disk locations.
 
-It takes about 42 bytes per message, several times less than a dict of Python objects.
+It consists of open-addressing hash tables over flat integer arrays. This takes about 42 bytes per message, several
+times less than a dict of Python objects.
 """
 
 import os
@@ -16,7 +17,10 @@ from google_crc32c import value
 from forebay.msgstore.bodies.index import Address, FileUsage, IndexEntry, Location
 
 SHARDS = 1024
-"""Number of hash tables. Each is resized separately, so a resize pauses for about a millisecond at most."""
+"""Number of hash tables that the message index is split into.
+
+Each is resized separately, so a resize takes about a millisecond at most.
+"""
 
 _SHARD_BITS = SHARDS.bit_length() - 1
 _SHARD_MASK = SHARDS - 1
@@ -24,16 +28,22 @@ _FIRST_TABLE = 8
 _ID = 16
 _ID_SLOT = Struct(f"{_ID}s")
 _PAGE = 1024
-"""Slots per page returned by `pages`."""
+"""Maximum number of messages in each group that `SlabIndex.pages` or `SlabIndex.columns` yields."""
 _USED = re.compile(b"\x01+")
 _REMOVED = 1
-"""The tombstone slot. It holds an ID that no message has, so probing continues past it."""
+"""The value that marks a hash bucket as deleted (a tombstone).
+
+It points to an array slot with an ID that no message has, so a lookup continues past the bucket.
+"""
 _MAX_BUCKETS_PER_ENTRY = 16
-"""Emptier tables are not saved, so that a start rebuilds them smaller."""
+"""Limit on buckets per entry for saving the hash tables.
+
+Emptier tables are not saved, so that a start rebuilds them smaller.
+"""
 
 
 class Columns(NamedTuple):
-    """The fields of consecutive entries."""
+    """The IDs, addresses, sizes and reference counts of consecutive index entries, as parallel arrays."""
 
     ids: bytes
     addresses: "array[int]"
@@ -42,14 +52,21 @@ class Columns(NamedTuple):
 
 
 class Table(NamedTuple):
-    """The content of one hash table. In `buckets`, 0 is empty, 1 is a tombstone, and 2 is the first entry."""
+    """One hash table of a `SlabIndex`, as it is saved in a snapshot.
+
+    A value in `buckets` is 0 for an empty bucket and 1 for a deleted entry (tombstone). Values from 2 up are the
+    positions of entries in the index's arrays.
+    """
 
     buckets: "array[int]"
     filled: int
 
 
 class _Shard:
-    """A hash table of slot numbers, at most two thirds full. 0 means empty."""
+    """One of the hash tables of a `SlabIndex`. It is kept at most two thirds full.
+
+    Each bucket holds the position (slot) of an entry in the index's arrays, or 0 if it is empty.
+    """
 
     __slots__ = ("filled", "mask", "max_filled", "table")
 
@@ -58,7 +75,7 @@ class _Shard:
         self.mask = size - 1
         self.max_filled = 2 * self.mask // 3
         self.filled = 0
-        """Non-empty buckets, including tombstones."""
+        """Number of occupied buckets in this hash table, including those that are marked as deleted."""
 
     @property
     def slots(self) -> list[int]:
@@ -67,14 +84,16 @@ class _Shard:
 
 
 class SlabIndex:
-    """An in-memory `MessageIndex`. An entry's fields are stored at the same slot in parallel arrays.
+    """A compact in-memory `MessageIndex` that stores its entries in parallel arrays.
 
-    Messages that were stored together occupy consecutive slots and are usually requested together, so `find` and
-    `release` first try to handle the IDs as one run. Otherwise they, like `count`, inline the probe loop of `_seek`,
-    because a call per ID would double their run time.
+    An entry has the same position (slot) in each array, and hash tables map message IDs to slots. Messages that were
+    stored together get consecutive slots, and are usually requested together. So `find` and `release` first check
+    whether the IDs are in consecutive slots, and otherwise look up each ID. These two methods and `count` repeat the
+    lookup loop of `_seek` inline, because a call per ID would double their run time.
 
-    By default it uses Python's hash, which has a secret per-process key, so clients cannot choose colliding IDs. With
-    `trusted_ids`, which no client may choose, it uses CRC-32C, so that a later process can reuse the hash tables.
+    By default, IDs are hashed with Python's hash. It has a secret key per process, so clients cannot choose IDs that
+    collide. Set `trusted_ids` only if clients cannot choose the IDs. The hash is then CRC-32C, which is the same in
+    every process, so saved hash tables can be reused after a restart.
     """
 
     def __init__(self, *, trusted_ids: bool = False) -> None:
@@ -82,20 +101,23 @@ class SlabIndex:
         self._hash: Callable[[bytes], int] = value if trusted_ids else hash
         self._shards = [_Shard(_FIRST_TABLE) for _ in range(SHARDS)]
         self._no_id = os.urandom(_ID)
-        """The ID stored in the slots of removed entries."""
+        """A random ID that overwrites the ID of each removed message in the array of IDs."""
         self._ids = bytearray(_ID) + self._no_id
         self._addresses = array("Q", [0, 0])
         self._sizes = array("I", [0, 0])
         self._refs = array("I", [0, 0])
         self._free = 0
-        """Head of the free list, which is linked through `_addresses`."""
+        """The first array slot that is free for reuse, or 0 if there is none.
+
+        Each free slot stores the number of the next one in `_addresses`.
+        """
         self._used = 0
 
     def __len__(self) -> int:
         return self._used
 
     def begin(self, mark: bytes | None) -> dict[int, FileUsage] | None:
-        """Return None, because this index is never persisted."""
+        """Return None, because this in-memory index has no saved state of its own to resume from."""
         return None
 
     def keep(self, mark: bytes, files: dict[int, FileUsage]) -> bool:
@@ -106,7 +128,7 @@ class SlabIndex:
         """Do nothing."""
 
     def find(self, ids: Sequence[bytes]) -> list[Location | None]:
-        """Return the location of each ID, or None for an unknown ID."""
+        """Return the disk address and body size of each message ID, or None for an unknown ID."""
         if run := self._run(ids):
             return list(self._locations(run))
         shards, known, addresses, sizes = self._shards, self._ids, self._addresses, self._sizes
@@ -127,7 +149,10 @@ class SlabIndex:
         return found
 
     def insert(self, entries: Iterable[tuple[bytes, Address, int, int]]) -> None:
-        """Add entries. Their IDs must not be in the index."""
+        """Add new messages to the index, each as (ID, disk address, body size, reference count).
+
+        Their IDs must not be in the index yet.
+        """
         columns = list(zip(*entries, strict=True))
         if not columns:
             return
@@ -148,7 +173,10 @@ class SlabIndex:
                 self._rebuild(hashed & _SHARD_MASK)
 
     def count(self, counts: Sequence[tuple[bytes, int]]) -> list[bool]:
-        """Add references to each ID, and return whether each was found."""
+        """Increase the reference counts of messages, given as (ID, increase).
+
+        Return for each whether it is in the index.
+        """
         shards, known, counted = self._shards, self._ids, self._refs
         found: list[bool] = []
         hash_id = self._hash
@@ -165,7 +193,10 @@ class SlabIndex:
         return found
 
     def release(self, ids: Sequence[bytes]) -> list[Location]:
-        """Remove one reference from each ID, and delete entries that have none left."""
+        """Decrease the reference count of each message by one.
+
+        Delete the messages that reach 0 from the index, and return their disk locations.
+        """
         if run := self._run(ids):
             counts = self._refs[run]
             if min(counts) > 1:
@@ -195,7 +226,10 @@ class SlabIndex:
         return deleted
 
     def move(self, moves: Sequence[tuple[bytes, Address, Address]]) -> list[bool]:
-        """Change each ID's address if it still has the old one."""
+        """Update the disk addresses of moved messages, given as (ID, old address, new address).
+
+        A message is skipped unless it still has the old address. Return for each whether it was updated.
+        """
         return [self._move(id, old, new) for id, old, new in moves]
 
     def _move(self, id: bytes, old: Address, new: Address) -> bool:
@@ -206,7 +240,10 @@ class SlabIndex:
         return True
 
     def delete_object(self, id: bytes, old: Address) -> int | None:
-        """Delete an entry if its address is still `old`."""
+        """Remove a message from the index if its disk address is still `old`.
+
+        Return its body size, or None if nothing was removed.
+        """
         table, at, slot = self._seek(id)
         if not slot or self._addresses[slot] != old:
             return None
@@ -216,18 +253,22 @@ class SlabIndex:
         return self._sizes[slot]
 
     def forget_counts(self) -> None:
-        """Set every reference count to zero."""
+        """Set the reference count of every message to zero, but keep the messages in the index."""
         self._refs = array("I", bytes(4 * len(self._refs)))
 
     def unowned(self) -> Iterator[list[bytes]]:
-        """Yield the IDs of all unreferenced entries, one shard per page."""
+        """Yield the IDs of the messages whose reference count is zero, in one list per hash table."""
         return (
             [_ID_SLOT.unpack_from(self._ids, slot * _ID)[0] for slot in shard.slots if not self._refs[slot]]
             for shard in self._shards
         )
 
     def pages(self) -> Iterator[list[IndexEntry]]:
-        """Yield all entries in slot order, so that runs are preserved when a snapshot is loaded."""
+        """Yield the index entry of every stored message, in lists of limited size.
+
+        They come in array order, so that neighboring entries stay adjacent when they are saved to a snapshot and loaded
+        again.
+        """
         first = _REMOVED + 1
         while first < len(self._refs):
             page = slice(first, first + _PAGE)
@@ -239,11 +280,14 @@ class SlabIndex:
     # Snapshots
     @property
     def has_reusable_tables(self) -> bool:
-        """Whether a snapshot should have `tables`."""
+        """Whether the hash tables should be saved in the shutdown snapshot for the next start.
+
+        They must not be too empty, and their hash function must be the same in every process.
+        """
         return self.trusted_ids and sum(shard.mask + 1 for shard in self._shards) <= _MAX_BUCKETS_PER_ENTRY * self._used
 
     def columns(self) -> Iterator[Columns]:
-        """Like `pages`, without an object per entry. The index must not change meanwhile."""
+        """Yield all entries in pages of parallel arrays. The index must not change meanwhile."""
         used = self._used_slots()
         for page in range(_REMOVED + 1, len(used), _PAGE):
             ids, addresses, sizes, refs = bytearray(), array("Q"), array("I"), array("I")
@@ -256,7 +300,10 @@ class SlabIndex:
             yield Columns(bytes(ids), addresses, sizes, refs)
 
     def tables(self) -> Iterator[Table]:
-        """Yield the hash tables as they would be without the free slots, which `columns` omits."""
+        """Yield the hash tables for a snapshot, renumbered to match the entry arrays that `columns` yields.
+
+        The renumbering is needed because `columns` leaves out unused array positions.
+        """
         if not self._free:
             return (Table(shard.table, shard.filled) for shard in self._shards)
         new_slots = array("I", accumulate(self._used_slots()))
@@ -264,7 +311,10 @@ class SlabIndex:
         return (Table(array("I", map(renumber, shard.table)), shard.filled) for shard in self._shards)
 
     def restore(self, pages: Iterable[Columns], tables: Iterable[Table]) -> None:
-        """Fill a new index with the results of `columns` and `tables`."""
+        """Fill an empty index with the message entries and hash tables of a snapshot.
+
+        The arguments are what the methods `columns` and `tables` returned earlier.
+        """
         for ids, addresses, sizes, refs in pages:
             self._ids += ids
             self._addresses += addresses
@@ -276,7 +326,10 @@ class SlabIndex:
             shard.table, shard.filled = buckets, filled
 
     def _used_slots(self) -> bytearray:
-        """Return 0 for each free slot and for slot 0, and 1 for the others."""
+        """Return one byte for each slot of the index's arrays: 0 if the slot is free, and otherwise 1.
+
+        The reserved slot 0 gets a 0.
+        """
         used = bytearray(b"\x01") * len(self._refs)
         used[0], slot = 0, self._free
         while slot:
@@ -284,7 +337,10 @@ class SlabIndex:
         return used
 
     def _seek(self, id: bytes) -> tuple["array[int]", int, int]:
-        """Return an ID's table, bucket and slot. The slot is 0 if the ID is unknown."""
+        """Look up a message ID, and return its hash table, its bucket there, and its slot in the arrays.
+
+        The slot is 0 if the ID is unknown.
+        """
         hashed = self._hash(id)
         shard = self._shards[hashed & _SHARD_MASK]
         table, mask = shard.table, shard.mask
@@ -294,7 +350,10 @@ class SlabIndex:
         return table, at, slot
 
     def _run(self, ids: Sequence[bytes]) -> slice | None:
-        """Return the slots of the IDs if there are at least two and they are consecutive."""
+        """Return the slice of array slots that holds these message IDs, if they are stored consecutively.
+
+        Return None otherwise, or for fewer than two IDs.
+        """
         if len(ids) < 2:
             return None
         _, _, first = self._seek(ids[0])
@@ -325,14 +384,20 @@ class SlabIndex:
         return deleted
 
     def _vacate(self, slot: int) -> None:
-        """Add a slot to the free list, and erase its ID so that no run matches it."""
+        """Free the array slot of a removed message for reuse.
+
+        The ID in the slot is overwritten, so that the fast lookup of consecutive IDs cannot match it.
+        """
         self._ids[slot * _ID : slot * _ID + _ID] = self._no_id
         self._addresses[slot], self._free = self._free, slot
 
     def _store(
         self, ids: Sequence[bytes], addresses: Sequence[Address], sizes: Sequence[int], refs: Sequence[int]
     ) -> list[int]:
-        """Write entries into free slots, then into new ones, and return the slots."""
+        """Store the fields of new messages in the index's arrays, and return each message's array slot.
+
+        Free slots are reused before the arrays grow.
+        """
         slots: list[int] = []
         while self._free and len(slots) < len(ids):
             at, slot = len(slots), self._free
@@ -350,7 +415,7 @@ class SlabIndex:
         return slots
 
     def _rebuild(self, number: int) -> None:
-        """Rehash a shard to drop its tombstones, doubling its size if it is more than half full."""
+        """Rebuild hash table `number` without its deleted buckets. Its size doubles if it is more than half full."""
         old = self._shards[number]
         slots, size = old.slots, len(old.table)
         shard = self._shards[number] = _Shard(2 * size if 2 * len(slots) > size else size)

@@ -1,13 +1,17 @@
-"""The index snapshot written on a clean shutdown, which saves the next start from scanning every message file.
+"""The format of the snapshot of the message index, which is written on a clean shutdown.
 
-Format version 1. Integers are big-endian, and checksums are CRC-32C.
+With a snapshot, the next start does not have to scan every message file.
+
+This is format version 1. Each field is followed by its size in bytes. Integers are big-endian, and checksums are
+CRC-32C. The index entries are stored in chunks:
 
     head     magic 8 | version 2 | zero 2 | marker 8 | next stamp 8 | files 4 | chunks 4 | checksum 4
     files    for each: number 8 | size 8; then the checksum of the list 4
     chunk    entry count 4 | checksum of the entries 4 | for each: ID 16 | address 8 | size 4 | references 4
 
-The hash tables of a `SlabIndex` may follow, which saves the start from inserting each entry. Readers that do not know
-them stop at the last chunk. Each part is its length 4, its checksum 4, and:
+The hash tables of a `SlabIndex` may follow, so that the next start need not insert each entry. A release that does not
+know them stops reading at the last chunk. They are stored as parts, each of which has a length (4 bytes), a checksum
+(4 bytes), and one of these contents:
 
     usage    magic 8 | for each file: number 8 | live bytes 8 | messages 8
     table    non-empty buckets 4 | for each bucket: its content 4; there are 1,024 tables
@@ -32,7 +36,7 @@ VERSION = 1
 MAGIC = b"FOREBAYX"
 TABLES_MAGIC = b"FOREBAYT"
 CHUNK = 4096
-"""Entries per chunk."""
+"""Number of message index entries in each checksummed chunk of a snapshot file."""
 
 _HEAD = Struct(">8sHH8sQIII")
 _FILE = Struct(">QQ")
@@ -46,7 +50,7 @@ log = LibraryLogger(__name__)
 
 
 class Snapshot(NamedTuple):
-    """A loaded snapshot with verified checksums."""
+    """The message index that a clean shutdown saved, loaded from its file with verified checksums."""
 
     marker: bytes
     stamp: int
@@ -54,7 +58,10 @@ class Snapshot(NamedTuple):
     """Size of each message file by its number."""
     packed: list[bytes]
     usage: dict[int, FileUsage] | None = None
-    """That of each file, if the snapshot has hash tables."""
+    """The size and number of the messages in use in each message file, by file number.
+
+    It is saved with the optional hash tables, so it is None if the snapshot lacks them.
+    """
     tables: tuple[Table, ...] = ()
 
     @property
@@ -63,11 +70,14 @@ class Snapshot(NamedTuple):
         return shutdown_mark(self.marker, self.stamp)
 
     def chunks(self) -> Iterator[list[IndexEntry]]:
-        """Yield the index entries once, one chunk at a time. Each is freed as the index grows."""
+        """Yield the saved message index entries, one list at a time.
+
+        This works only once, because each list's source data is freed to save memory.
+        """
         return map(_entries, self._take_packed())
 
     def columns(self) -> Iterator[Columns]:
-        """Like `chunks`, without an object per entry."""
+        """Yield the index entries once, one chunk at a time, as parallel arrays."""
         return map(_to_columns, self._take_packed())
 
     def _take_packed(self) -> Iterator[bytes]:
@@ -85,11 +95,11 @@ class Head(NamedTuple):
     chunks: int
     """The number of chunks."""
     start: int
-    """Offset of the first chunk. All chunks but the last have the same size."""
+    """File offset of the first chunk of index entries. All chunks but the last have the same size."""
 
 
 def shutdown_mark(marker: bytes, stamp: int) -> bytes:
-    """Return the identifier of a shutdown: the store's marker followed by the next record's stamp."""
+    """Return the ID of a shutdown: the store's random record marker, then the serial number of the next record."""
     return marker + stamp.to_bytes(8, "big")
 
 
@@ -102,7 +112,10 @@ def save(
     content: Iterable[bytes],
     entries: int,
 ) -> None:
-    """Write a snapshot durably, with `content` from `pack` or `pack_slab`. A failed write leaves none."""
+    """Durably write a snapshot file of the message index.
+
+    `content` is the index as encoded by `pack` or `pack_slab`. A failed write leaves no snapshot.
+    """
     fresh = f"{name}.new"
     chunks = -(-entries // CHUNK)
     file = disk.create(fresh)
@@ -122,20 +135,23 @@ def save(
 
 
 def pack(pages: Iterable[Iterable[IndexEntry]]) -> Iterator[bytes]:
-    """Encode the entries of any index."""
+    """Encode the entries of a message index for a snapshot file. This works for every kind of `MessageIndex`."""
     return _chunks(b"".join(starmap(_ENTRY.pack, page)) for page in pages)
 
 
 def pack_slab(index: SlabIndex, usage: dict[int, FileUsage]) -> Iterator[bytes]:
-    """Encode the entries and the hash tables of an index that does not change meanwhile."""
+    """Encode the entries and hash tables of a `SlabIndex` for a snapshot file. The index must not change meanwhile."""
     yield from _chunks(map(_to_rows, index.columns()))
-    yield _part(TABLES_MAGIC + b"".join(_USAGE.pack(number, *each) for number, each in usage.items()))
+    yield _part(TABLES_MAGIC + b"".join(_USAGE.pack(number, *used) for number, used in usage.items()))
     for buckets, filled in index.tables():
         yield _part(_swapped(array("I", [filled]) + buckets).tobytes())
 
 
 def take(disk: Disk, name: str) -> Snapshot | None:
-    """Load the snapshot and delete it, because the first change invalidates it. Return None if none is usable."""
+    """Load the snapshot of the message index, and delete its file.
+
+    Return None if there is no usable snapshot. The file is deleted because it is outdated as soon as the store changes.
+    """
     if disk.exists(f"{name}.new"):
         disk.unlink(f"{name}.new")
     if not disk.exists(name):
@@ -190,7 +206,10 @@ def _load(disk: Disk, name: str) -> Snapshot:
 
 
 def _with_tables(saved: Snapshot, file: Readable, at: int) -> Snapshot:
-    """Add the hash tables at an offset, if they are there and intact. The entries suffice."""
+    """Read the optional hash tables at file offset `at`, and return the snapshot `saved` with them added.
+
+    If they are missing or damaged, return `saved` unchanged.
+    """
     parts = _read_parts(file, at)
     usage = next(parts, b"")
     if not usage.startswith(TABLES_MAGIC):
@@ -203,11 +222,14 @@ def _with_tables(saved: Snapshot, file: Readable, at: int) -> Snapshot:
         log.warning("ignoring the damaged hash tables of an index snapshot", file=file.name)
         return saved
     files = _USAGE.iter_unpack(usage.removeprefix(TABLES_MAGIC))
-    return saved._replace(usage={number: FileUsage(*each) for number, *each in files}, tables=tuple(tables))
+    return saved._replace(usage={number: FileUsage(*used) for number, *used in files}, tables=tuple(tables))
 
 
 def _read_parts(file: Readable, at: int) -> Iterator[bytes]:
-    """Yield parts up to the end of the file, or to the first damaged one."""
+    """Yield the length-prefixed sections that start at offset `at` of a snapshot file.
+
+    Stop at the end of the file, or at the first damaged section.
+    """
     while len(head := file.pread(_PART.size, at)) == _PART.size:
         size, crc = _PART.unpack(head)
         at += _PART.size + size
@@ -233,7 +255,7 @@ def _part(data: bytes) -> bytes:
 
 
 def _chunks(pages: Iterable[bytes]) -> Iterator[bytes]:
-    """Divide encoded entries into chunks."""
+    """Regroup encoded message index entries into checksummed chunks of at most `CHUNK` entries."""
     size, waiting = CHUNK * _ENTRY.size, b""
     for page in pages:
         waiting += page
@@ -249,7 +271,11 @@ def _chunk(entries: bytes) -> bytes:
 
 
 def _to_rows(columns: Columns) -> bytes:
-    """Encode entries by strided copies. An entry is four 64-bit words: two of the ID, the address, size and count."""
+    """Encode index entries from parallel arrays into the snapshot's layout of one row per entry.
+
+    A row is four 64-bit words. Two hold the message ID, one holds the address, and one holds the size and the reference
+    count. Strided slice assignments fill in all rows without a loop.
+    """
     halves, numbers = array("Q", columns.ids), array("I", bytes(8 * len(columns.refs)))
     numbers[0::2], numbers[1::2] = columns.sizes, columns.refs
     words = array("Q", bytes(_ENTRY.size * len(columns.refs)))
@@ -260,7 +286,7 @@ def _to_rows(columns: Columns) -> bytes:
 
 
 def _to_columns(chunk: bytes) -> Columns:
-    """Reverse `_to_rows`."""
+    """Decode a chunk of entries into parallel arrays."""
     words = array("Q", chunk)
     halves = array("Q", bytes(len(chunk) // 2))
     halves[0::2], halves[1::2] = words[0::4], words[1::4]

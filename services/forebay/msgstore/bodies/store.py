@@ -29,12 +29,15 @@ from forebay.util.library_log import LibraryLogger
 PERSISTENT = "persistent"
 TRANSIENT = "transient"
 UNCOUNTED = "references not counted yet"
-"""The reason for the garbage collection hold after an unclean shutdown. `recount` removes it."""
+"""The reason given for suspending garbage collection after an unclean shutdown, until `recount` has run."""
 IDLE_GARBAGE_BYTES = 1 << 20
 LOW_SPACE_GARBAGE_BYTES = 64 << 10
-"""Garbage for which `reclaim` collects a file by itself, normally and when space is low."""
+"""Bytes of garbage that a message file needs before `reclaim` compacts it without a second file.
+
+`IDLE_GARBAGE_BYTES` applies normally, and `LOW_SPACE_GARBAGE_BYTES` when disk space is low.
+"""
 IDLE_ROUNDS = 3
-"""Calls of `reclaim` without a change after which the store is idle."""
+"""Number of `reclaim` calls without any change after which the store counts as idle."""
 DEFERRED_PER_PUT = 2048
 
 log = LibraryLogger(__name__)
@@ -43,7 +46,7 @@ log = LibraryLogger(__name__)
 class MessageStore:
     """A reference-counted store of message bodies by ID. Create it with `open`.
 
-    `put` and `fetch` must be called on one event loop. The other methods may be called on any thread.
+    `put`, `store_deferred` and `fetch` must be called on one event loop. The other methods may be called on any thread.
     """
 
     def __init__(
@@ -61,9 +64,9 @@ class MessageStore:
         self.fault = fault or DiskFault()
         self.damage = damage or DamageLog()
         self.postponed: dict[bytes, Put] = {}
-        """Bodies that the owner holds back until the disk has space, by ID. `fetch` finds them too."""
+        """Bodies that wait in memory until the disk has space, by ID. `fetch` finds them too."""
         self.deferred = DeferredBodies()
-        """Bodies that the owner has made durable elsewhere. `fetch`, `remove` and `recount` include them."""
+        """Bodies that are durable only in the write-ahead log so far. `fetch`, `remove` and `recount` include them."""
         self._settings = settings
         self._activity, self._idle_rounds = (0, 0), 0
         self._disk = disk
@@ -77,9 +80,9 @@ class MessageStore:
             self._shared.close()
             raise
         self.report = recovery.report
-        """The result of recovery."""
+        """Statistics of the recovery that ran when the store was opened, with the damage that it found."""
         # Without the size, as for a read. If a range grows, the recount reports the bodies that it has taken.
-        places = [f"{each.file} {each.offset}" for each in self.report.damages if not each.torn]
+        places = [f"{damage.file} {damage.offset}" for damage in self.report.damages if not damage.torn]
         self._report_damage(self.report.damaged, places)
         self._codec = recovered.codec
         factory = MessageFileFactory(disk, self._directory, recovered.codec, self._shared)
@@ -121,9 +124,9 @@ class MessageStore:
             settings: Size limits, or None for the defaults.
             transient: Open the separate transient store, which is emptied on open and never synced.
             index: Factory for the message index. The default is in memory; `DiskIndex` is on disk.
-            reserve: Space for garbage collection and urgent writes on a full disk.
-            fault: Records a fatal disk error, for everything that shares the disk.
-            damage: Is told of every damaged or missing record.
+            reserve: Disk space that is set aside for garbage collection and urgent writes on a full disk.
+            fault: Records a fatal disk error, which stops the writes of all components that share this object.
+            damage: The log to which every damaged or missing record is reported.
 
         Raises:
             FormatError: A file is in a newer format.
@@ -141,7 +144,10 @@ class MessageStore:
         """Store messages durably, all or none. For an ID that is already stored, only the references are added.
 
         Waits while too much data is pending. If the caller is cancelled, the messages may or may not be stored.
-        References may be removed before this returns. `urgent` messages free other space, so they may use the reserve.
+        Their references may already be removed while this call is in progress.
+
+        Pass `urgent` if storing the messages frees disk space elsewhere. They may then use the disk space that is set
+        aside for emergencies.
 
         Raises:
             DiskFullError: There is not enough space. Retry later.
@@ -160,10 +166,12 @@ class MessageStore:
         await done
 
     def put_blocking(self, puts: Sequence[Put], note: Put | None = None) -> None:
-        """Like `put`, but write on the calling thread, which must have ended before `close`.
+        """Store messages durably like `put`, but write them on the calling thread.
 
-        A `note` is a short-lived record that shares the write and the sync, but does not count as a message. Pass its
-        ID to `remove_notes` later, even if this call fails.
+        The calling thread must have ended before the store is closed.
+
+        `note` is an optional, short-lived extra record. It is written and synced together with the messages, but does
+        not count as a message. Pass its ID to `remove_notes` later, even if this call fails.
         """
         if note:
             with self._shared.lock:
@@ -175,24 +183,33 @@ class MessageStore:
             self._writer.commit([writes])
 
     def remove_notes(self, ids: Sequence[bytes]) -> None:
-        """Delete notes of `put_blocking`."""
+        """Delete extra records that were written with the `note` argument of `put_blocking`.
+
+        Such records are short-lived, and do not count as messages.
+        """
         self._shared.release(ids)
         with self._shared.lock:
             self._shared.notes.difference_update(ids)
 
     @property
     def current_file(self) -> int:
-        """The number of the file that is being appended to, or 0. No later record gets into a file before it."""
+        """The number of the message file that is being appended to, or 0 if there is none.
+
+        Records that are written from now on never go to a file with a lower number.
+        """
         file = self._writer.current
         return file.number if file else 0
 
     def can_defer(self, size: int) -> bool:
-        """Return whether `put` would have room for the deferred bodies and this many further bytes."""
+        """Return whether the disk has room for the bodies that are only in the write-ahead log, plus `size` bytes."""
         needed = self.deferred.size_bytes + size + self._settings.reserve
         return not self._writer.failed and needed <= self._disk.free_bytes()
 
     async def store_deferred(self) -> None:
-        """Write the bodies that are deferred now. Raises like `put`, and must not run during `recount`."""
+        """Write to message files all bodies that are so far durable only in the write-ahead log.
+
+        Raises like `put`, and must not run during `recount`.
+        """
         ids = self.deferred.ids()
         for start in range(0, len(ids), DEFERRED_PER_PUT):
             bodies = self.deferred.find(ids[start : start + DEFERRED_PER_PUT])
@@ -202,7 +219,10 @@ class MessageStore:
             self._shared.release(list(bodies))
 
     def recover_deferred(self, puts: Sequence[Put]) -> None:
-        """Add bodies that were deferred before a restart. All are kept until `recount`."""
+        """Add the message bodies that recovery found in the write-ahead log.
+
+        Their reference counts are not known yet, so all of them are kept until `recount` is called.
+        """
         with self._shared.lock:
             locations = self._shared.index.find([put.id for put in puts])
         self.deferred.add(put for put, location in zip(puts, locations, strict=True) if location is None)
@@ -210,7 +230,10 @@ class MessageStore:
         self.hold(UNCOUNTED)
 
     def count_damage(self, records: int, places: Sequence[str] = ()) -> None:
-        """Include damage that the owner has found where it keeps the deferred bodies."""
+        """Report damaged records found in the write-ahead log, and add them to this store's statistics.
+
+        They count here because the log holds the bodies that are not in message files yet.
+        """
         self._shared.stats.damaged += records
         self._report_damage(records, places)
 
@@ -235,12 +258,16 @@ class MessageStore:
 
         The result is None for a message that is missing or damaged; a damaged one is discarded, counted and logged. It
         is `COLD` for one that is not in the page cache; use `fetch` for those. Reads are fastest in the order of `put`.
+        Bodies in `deferred` or `postponed` count as missing here; only `fetch` finds them.
         Raises `OSError` if a file cannot be opened, for example at the file descriptor limit.
         """
         return self._reader.read(ids, wait=False)
 
     def read_blocking(self, ids: Sequence[bytes]) -> list[bytes | None]:
-        """Like `read`, but wait for the disk on the calling thread."""
+        """Return the message bodies in the order of `ids`, blocking the calling thread for disk reads.
+
+        The result is None for a missing or damaged message, and for one that is only in `deferred` or `postponed`.
+        """
         return cast("list[bytes | None]", self._reader.read(ids, wait=True))
 
     async def fetch(self, ids: Sequence[bytes]) -> list[bytes | None]:
@@ -264,17 +291,23 @@ class MessageStore:
         return missing
 
     def hold(self, reason: str = "owner") -> None:
-        """Prevent files from being deleted until `allow` is called with the same reason."""
+        """Suspend garbage collection, so that no message file is deleted.
+
+        Call `allow` with the same `reason` to resume it.
+        """
         self._shared.hold(reason)
 
     def allow(self, reason: str = "owner") -> None:
-        """Remove a hold. Garbage collection resumes when none is left."""
+        """Undo a call of `hold`, which suspended garbage collection for the given `reason`.
+
+        Garbage collection resumes once all reasons have been withdrawn.
+        """
         self._shared.allow(reason)
 
     def reclaim(self, *, low_space: bool) -> None:
-        """Collect the current file and a file without a partner, once the store is idle or space is low.
+        """Start garbage collection of a single message file, if the store is idle or disk space is low.
 
-        Call it at regular intervals. It waits for a commit in progress.
+        Normal collection only merges pairs of files. Call this at regular intervals. It waits for a commit in progress.
         """
         stats = self.stats
         activity, self._activity = self._activity, (stats.writes, stats.messages)
@@ -300,7 +333,7 @@ class MessageStore:
         return stats
 
     def close(self) -> None:
-        """Commit pending writes, stop the threads and save an index snapshot for a fast start. Blocks."""
+        """Commit pending writes, stop the threads and, if possible, save an index snapshot for a fast start. Blocks."""
         if self._closed:
             return
         self._closed = True

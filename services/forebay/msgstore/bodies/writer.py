@@ -23,10 +23,13 @@ from forebay.util.library_log import LibraryLogger
 NO_DESCRIPTOR = frozenset({errno.EMFILE, errno.ENFILE})
 
 MAX_GC_BACKLOG = 4
-"""Writes are throttled when more files than this await garbage collection."""
+"""Number of files awaiting garbage collection above which writes are throttled."""
 
 THROTTLE_TIMEOUT = 1.0
-"""Maximum seconds to delay a new file. Using more disk space is better than stalling."""
+"""Maximum seconds that the writer waits for garbage collection before it starts a new message file.
+
+Using more disk space is better than stalling.
+"""
 
 
 log = LibraryLogger(__name__)
@@ -79,7 +82,10 @@ class MessageFileFactory:
 
 
 class WriteThrottle:
-    """Bounds disk usage: while garbage collection is behind, each new file waits for one to be deleted."""
+    """Limits disk usage by slowing the message writer down while garbage collection is behind.
+
+    Before the writer starts a new message file, it waits for an old one to be deleted.
+    """
 
     def __init__(self, shared: SharedState) -> None:
         self._shared = shared
@@ -88,14 +94,21 @@ class WriteThrottle:
         self._idle = False
 
     def wait(self) -> None:
-        """Block the writer until it may create a file, or until the timeout."""
+        """Block until garbage collection has caught up enough for the writer to create another message file.
+
+        Waits for at most `THROTTLE_TIMEOUT` seconds.
+        """
         with self._changed:
             if not self._may_proceed():
                 self._changed.wait_for(self._may_proceed, THROTTLE_TIMEOUT)
             self._credit = max(0, self._credit - 1)
 
     def add_credit(self, files: int) -> None:
-        """Record that garbage collection has deleted files."""
+        """Record that garbage collection has deleted this many message files.
+
+        Each deletion lets the writer start one new file without waiting. At most `MAX_GC_BACKLOG` such credits are
+        kept.
+        """
         with self._changed:
             # Cap the credit, so that old deletions do not excuse falling behind now.
             self._credit = min(self._credit + files, MAX_GC_BACKLOG)
@@ -112,17 +125,20 @@ class WriteThrottle:
 
 
 class UrgentWrites(list[FlyingWrite]):
-    """Writes that may use all free space and the reserve, because they free other space."""
+    """A batch of message writes that may use all free disk space, and part of the emergency reserve.
+
+    They are allowed to because they free space elsewhere.
+    """
 
 
 class _TouchedFile(NamedTuple):
     file: MessageFile
     size: int | None
-    """The size before the batch, or None for a new file."""
+    """The file's size before the batch, or None for a new file."""
 
 
 class Writer:
-    """Commits batches of flying writes. Any thread may call `commit` and `seal_garbage`."""
+    """Writes, syncs and indexes batches of submitted messages. Any thread may call `commit` and `seal_garbage`."""
 
     def __init__(
         self,
@@ -149,7 +165,7 @@ class Writer:
         self._sync = sync
         self._stats = shared.stats
         self.stamp = 1
-        """The stamp of the next record."""
+        """The serial number of the next record."""
         self.current: MessageFile | None = None
         self.fault = fault
 
@@ -159,16 +175,19 @@ class Writer:
         return self.fault.error
 
     def commit(self, batch: list[list[FlyingWrite]]) -> None:
-        """Write, sync and index a batch.
+        """Write a batch of messages to disk, sync them, and add them to the message index.
 
-        Raises `DiskFullError` if it does not fit; nothing of it is kept, and later batches may succeed. Raises
-        `StoreFailedError` for any other disk error, and for every batch after that.
+        Raises `DiskFullError` if disk space or file descriptors run out; nothing of the batch is kept, and later
+        batches may succeed. Raises `StoreFailedError` for any other disk error, and for every batch after that.
         """
         with self._lock:
             self._commit([write for put in batch for write in put], all(type(put) is UrgentWrites for put in batch))
 
     def seal_garbage(self, min_bytes: int) -> None:
-        """Close the current file if it is mostly garbage, at least `min_bytes` of it, so that it can be collected."""
+        """Stop appending to the current message file if most of it is garbage, so that it can be collected.
+
+        Do nothing if it has less than `min_bytes` of garbage.
+        """
         with self._lock:
             if (file := self.current) and file.mostly_garbage and file.garbage >= min_bytes and not self.failed:
                 self.current = None

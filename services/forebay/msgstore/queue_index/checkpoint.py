@@ -20,17 +20,26 @@ from forebay.msgstore.stats import QueueIndexStats
 from forebay.util.library_log import LibraryLogger
 
 MAX_COMPACTION_BYTES = 32 << 20
-"""A checkpoint starts no further compaction after copying this much, because the queue's reads wait for it."""
+"""Limit on the bytes that one checkpoint copies to compact segment files.
+
+Once it is reached, no further compaction starts, because reads from the queue are blocked during the checkpoint.
+"""
 
 T = TypeVar("T")
 Steps = Generator[None, None, None]
-"""Work that yields after each of its syncs, so that a `CheckpointGroup` can perform them instead."""
+"""A generator that performs a checkpoint step by step, and yields wherever a sync ends a step.
+
+A `CheckpointGroup` uses these pauses to replace the syncs of many checkpoints with one shared sync.
+"""
 
 log = LibraryLogger(__name__)
 
 
 def run_steps(steps: Generator[None, None, T]) -> T:
-    """Take all steps at once, and return their result."""
+    """Run all steps of a queue index checkpoint without pausing, and return its result.
+
+    `steps` is a generator that yields after each step.
+    """
     try:
         while True:
             next(steps)
@@ -40,7 +49,10 @@ def run_steps(steps: Generator[None, None, T]) -> T:
 
 
 class Checkpoint:
-    """Writes, compacts and deletes segment files. The caller must hold the disk lock; `memory` guards the segments."""
+    """Performs the file operations of a queue index's checkpoint: writes, compacts and deletes segment files.
+
+    The caller must hold the index's disk lock. `memory` is the lock that guards the segments' in-memory state.
+    """
 
     def __init__(
         self,
@@ -54,7 +66,7 @@ class Checkpoint:
         verifier: SegmentVerifier,
     ) -> None:
         self.unfinished = False
-        """One has begun and none has ended since, so the segment files may have changes that are not synced."""
+        """Whether a checkpoint has begun but not completed, so that segment files may have unsynced changes."""
         self._files = files
         self._journal = journal
         self._health = health
@@ -65,9 +77,10 @@ class Checkpoint:
         self._verifier = verifier
 
     def shrink(self, finished: Sequence[Segment], sparse: Sequence[Segment], next_seq: int) -> Steps:
-        """Delete and compact segment files. Raises `OSError` or `StoreFailedError`.
+        """Delete the `finished` segment files, and compact the `sparse` ones, which are mostly acknowledged.
 
-        This comes before `save`, so that it succeeds on a full disk and makes room.
+        A checkpoint does this before `save`, so that it succeeds on a full disk and makes room. Raises `OSError` or
+        `StoreFailedError`.
         """
         if sum(self._files.resize(segment.number, 0) for segment in finished):
             with suppress(OSError):  # a full disk must not prevent the deletions
@@ -83,7 +96,11 @@ class Checkpoint:
                 copied += copy.size
 
     def save(self, work: Sequence[SegmentSave], next_seq: int, marks: bytes) -> Steps:
-        """Write the segments, then a new journal with the horizon and marks. Raises like `shrink`."""
+        """Write the changes in `work` to the segment files, and then replace the journal with a new one.
+
+        The new journal starts with the next sequence number, `next_seq`, and the queue's encoded named counters,
+        `marks`. Raises `OSError` or `StoreFailedError`.
+        """
         sizes: dict[int, int] = {}
         try:
             for saving in work:
@@ -100,7 +117,10 @@ class Checkpoint:
         yield
 
     def _take_back(self, sizes: dict[int, int]) -> None:
-        """Cut segment files back to their former sizes, or recovery would report what failed to sync as damage."""
+        """Truncate segment files to the sizes that they had before a failed checkpoint.
+
+        Otherwise recovery would report the data that failed to sync as damage.
+        """
         for number, size in sizes.items():
             with suppress(OSError), closing(self._files.disk.open(self._files.name(Kind.SEGMENT, number))) as file:
                 file.truncate(size)
@@ -109,9 +129,12 @@ class Checkpoint:
         return encode_horizon(self._files.codec, next_seq, segment_bytes) if next_seq else b""
 
     def append_horizon(self, next_seq: int, segment_bytes: int, records: bytes = b"") -> None:
-        """Append a horizon and further records to the journal, durably.
+        """Append the next sequence number and the total size of the segment files to the journal, and sync it.
 
-        This must precede any shrinking of the segment files, or a crash would make that look like a loss.
+        `records` are further encoded records to append in the same write.
+
+        Call this before segment files are deleted or compacted. Otherwise, recovery after a crash would find less
+        segment data than the journal states, and report a loss.
         """
         self._reserve.retry(lambda: self._journal.append([self._horizon(next_seq, segment_bytes) + records]))
         self._journal.sync()
@@ -128,7 +151,10 @@ class Checkpoint:
             self._stats.segments_deleted += 1
 
     def _copy(self, segment: Segment, next_seq: int) -> SegmentCopy | None:
-        """Prepare the compaction of a segment, unless the copy does not fit."""
+        """Copy a segment's unacknowledged entries to a new file, as the first step of compacting it.
+
+        Return None if no copy could be made, for example for lack of disk space.
+        """
         if segment.live_bytes > self._files.disk.free_bytes() and not self._reserve.make_room(segment.live_bytes):
             return None
         try:
@@ -143,7 +169,7 @@ class Checkpoint:
         self._verifier.verify(segment)
         with self._memory:
             survivors = Survivors(
-                list(segment.saved(seqs)), [each for each in segment.delivery_counts(seqs) if each[1]]
+                list(segment.saved(seqs)), [pair for pair in segment.delivery_counts(seqs) if pair[1]]
             )
         copy = copy_segment(files, self._health, number, survivors)
         if copy is None:
@@ -176,7 +202,10 @@ class Checkpoint:
             raise
 
     def _write(self, saving: SegmentSave, sizes: dict[int, int]) -> None:
-        """Append a segment's changes to its file, and note the file's former size in `sizes`."""
+        """Append one segment's unsaved changes to its file.
+
+        The file's previous size is stored in `sizes`, so that a failed checkpoint can be undone.
+        """
         segment = saving.segment
         records = segment.records(saving.unsaved, self._files.codec)
         if not records.number:

@@ -1,7 +1,8 @@
-"""Runs the checkpoints of many indexes side by side, so that their number of syncs does not depend on how many.
+"""Runs the checkpoints of many queue indexes in lockstep, so that they share their disk syncs.
 
-A checkpoint has three steps, each of which must be durable before the next: write the segments, write a new journal,
-and remove the old journal. A group takes one step for all its indexes, and then syncs the file system once.
+A checkpoint has three steps: write the segment files, write a new journal, and remove the old journal. Each step must
+be durable before the next begins. A group runs one step for all its indexes, and then syncs the whole file system once.
+The number of syncs therefore does not grow with the number of indexes.
 """
 
 from collections.abc import Callable, Iterator
@@ -16,25 +17,34 @@ from forebay.msgstore.errors import DiskFullError, StoreFailedError
 from forebay.msgstore.scan import PAGE
 
 MIN_MEMBERS = 16
-"""Fewer indexes sync their own files, because a barrier also waits for what other programs have written."""
+"""Minimum number of checkpoints that share one file system sync.
+
+Fewer sync their own files, because a shared sync also waits for other programs' writes.
+"""
 
 
 class SteppedCheckpoint(Protocol):
-    """A checkpoint that leaves its syncs to the caller."""
+    """A queue index checkpoint that runs one step at a time, so that the caller can sync between steps."""
 
     def advance(self) -> bool:
-        """Take the next step, once the previous one is durable. Returns whether another follows."""
+        """Run the next step of a queue index checkpoint, and return whether another step follows.
+
+        The caller must first sync what the previous step wrote.
+        """
         ...
 
     def fail(self, error: StoreFailedError) -> None:
-        """End it, because its last step may not have reached the disk."""
+        """Abort the checkpoint, because its last step may not have reached the disk."""
 
 
 class CheckpointGroup:
-    """Takes one step of each checkpoint, then syncs them all with a barrier. Methods block.
+    """Runs the checkpoints of many queue indexes in lockstep, so that each step needs only one sync.
 
-    They raise `StoreFailedError`. A checkpoint that does not fit on the disk is passed to `on_full`, and ends.
-    Once `stopping` is set, it leaves the checkpoints to their indexes, which finish or cancel them when they close.
+    Methods block, and raise `StoreFailedError`. A checkpoint that runs out of disk space leaves the group, and the
+    callback `on_full` is called.
+
+    The event `stopping` signals a shutdown. Once it is set, the group runs no more steps. Each index then finishes or
+    cancels its own checkpoint when it closes.
     """
 
     def __init__(
@@ -49,7 +59,10 @@ class CheckpointGroup:
         self._space_floor = 0
 
     def add(self, checkpoint: SteppedCheckpoint, size: int) -> None:
-        """Start a checkpoint that writes about `size` bytes."""
+        """Add a queue index's checkpoint to the group, and run its first step.
+
+        The checkpoint writes about `size` bytes.
+        """
         free = self._disk.free_bytes()
         if not self._members:
             self._space_floor = free // 2
@@ -86,7 +99,10 @@ class CheckpointGroup:
 
 
 def _forms_group(disk: Disk, members: int) -> TypeGuard[BarrierDisk]:
-    """Return whether this many checkpoints should share their syncs."""
+    """Return whether `members` queue index checkpoints should share one sync of the whole file system.
+
+    There must be enough of them, and the disk must support it.
+    """
     return members >= MIN_MEMBERS and isinstance(disk, BarrierDisk) and disk.has_barrier
 
 
@@ -94,7 +110,11 @@ def _forms_group(disk: Disk, members: int) -> TypeGuard[BarrierDisk]:
 def checkpoint_group(
     disk: Disk, fault: DiskFault, members: int, on_full: Callable[[Exception], None], stopping: Event
 ) -> Iterator[CheckpointGroup | None]:
-    """Provide a group that is finished with the block, or None if each index should sync for itself."""
+    """Yield a `CheckpointGroup`, in which the checkpoints of several queue indexes share their disk syncs.
+
+    The checkpoints are completed when the `with` block exits. Yield None if there are too few `members`, or if the disk
+    cannot sync all files at once. Each index then syncs its own files.
+    """
     barrier = disk.barrier() if _forms_group(disk, members) else None
     if barrier is None:
         yield None

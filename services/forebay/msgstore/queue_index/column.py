@@ -1,4 +1,7 @@
-"""A sparse array by sequence number, so that a queue with few messages needs little memory."""
+"""An array with one integer per message of a queue, indexed by sequence number.
+
+Only the used part is allocated, so a queue with few messages needs little memory.
+"""
 
 import sys
 import zlib
@@ -12,22 +15,28 @@ from typing import Any, Generic, NamedTuple, TypeVar
 V = TypeVar("V", bytearray, "array[int]")
 
 _PLANES = range(8) if sys.byteorder == "little" else range(7, -1, -1)
-"""The position of each byte in a 64-bit integer, the least significant first."""
+"""The offsets of the eight bytes of a 64-bit integer on this machine, least significant byte first."""
 
 
 class PackedColumn(NamedTuple):
-    """A column in the form in which `summary` stores it."""
+    """A compressed array with one integer per message, and the sequence number of its first message.
+
+    A queue index saves arrays in this form in its summary file.
+    """
 
     first: int = 0
     data: bytes = b""
-    """Empty if no value has been written."""
+    """The array of per-message integers, compressed with zlib. Empty if the array has no values."""
 
 
 class _Packed(NamedTuple):
-    """Compressed values. Those of an array are stored as differences, because offsets and times rise steadily."""
+    """The compressed values of a `Column`.
+
+    Integer arrays are stored as differences between neighbors, because offsets and times rise steadily.
+    """
 
     typecode: str
-    """Empty for a bytearray."""
+    """The `array.array` type code of the uncompressed values, or "" if they are a `bytearray`."""
     data: bytes
 
 
@@ -42,7 +51,7 @@ def _pack(values: "bytearray | array[int]") -> _Packed:
 
 @lru_cache(maxsize=8)
 def _unpack(packed: _Packed) -> Any:
-    """Return values that must not be changed."""
+    """Decompress packed values. The result is cached, and must not be changed."""
     planes = zlib.decompress(packed.data)
     if not packed.typecode:
         return bytearray(planes)
@@ -61,10 +70,13 @@ class Column(Generic[V]):
     __slots__ = ("_span", "_zero")
 
     def __init__(self, zero: V) -> None:
-        """`zero` holds a single 0, and determines the type of the values."""
+        """Create an empty column. `zero` holds a single 0, and determines the type of the values."""
         self._zero: V = zero
         self._span: tuple[int, V | _Packed] = 0, zero[:0]
-        """The first sequence number and the values. They are replaced together, for readers on other threads."""
+        """The sequence number of the first stored value, and the array of values, which may be compressed.
+
+        They form one tuple, so that a reader on another thread sees them change together.
+        """
 
     def pack(self) -> None:
         """Compress the values until they are next changed."""
@@ -74,19 +86,25 @@ class Column(Generic[V]):
                 self._span = base, _pack(values)
 
     def dump(self) -> PackedColumn:
-        """Return the values for `load`. Raises `OverflowError` if two neighbors differ by 2**63 or more."""
+        """Return the column's values in compressed form, which `load` can restore.
+
+        Raises `OverflowError` if two adjacent values differ by 2**63 or more.
+        """
         base, values = self._span
         if not values:
             return PackedColumn()
         return PackedColumn(base, (values if isinstance(values, _Packed) else _pack(values)).data)
 
     def load(self, packed: PackedColumn) -> None:
-        """Take the values that `dump` has returned. They stay compressed until they are changed."""
+        """Restore the values that `dump` returned. They stay compressed until they are changed."""
         if packed.data:
             self._span = packed.first, _Packed(getattr(self._zero, "typecode", ""), packed.data)
 
     def unpack(self) -> tuple[int, V]:
-        """Make the values changeable, and return them with the sequence number of the first."""
+        """Decompress the column's values so that they can be changed.
+
+        Return the sequence number of the first value, and the values.
+        """
         base, values = self._span
         if not isinstance(values, _Packed):
             return base, values
@@ -95,8 +113,9 @@ class Column(Generic[V]):
         return base, plain
 
     def locate(self, seqs: range) -> tuple[V, int, int, int]:
-        """Return the values, the sequence number of the first, and the slice bounds of a range's allocated part.
+        """Find a range of sequence numbers in the underlying array.
 
+        Returns the array, the sequence number of its first element, and the slice bounds of the range's allocated part.
         To change the values, `unpack` them first.
         """
         base, values = self._span
@@ -113,7 +132,7 @@ class Column(Generic[V]):
         return found
 
     def clear(self, seqs: range) -> int:
-        """Set the values of a range to 0, and return their sum."""
+        """Set the values of the sequence numbers in `seqs` to 0, and return the sum of their previous values."""
         base, values = self.unpack()
         start = max(seqs.start - base, 0)
         stop = max(seqs.stop - base, 0)

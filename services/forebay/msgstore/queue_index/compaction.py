@@ -1,4 +1,7 @@
-"""Segment compaction: copy the unacknowledged entries of a segment file to a new one, which then replaces it."""
+"""Compacts a segment file of a queue index, to free the space of acknowledged messages.
+
+The unacknowledged messages are copied to a new file, which then replaces the old one.
+"""
 
 from array import array
 from collections.abc import Iterator
@@ -18,32 +21,35 @@ WRITE_BYTES = 1 << 20
 
 
 class Survivors(NamedTuple):
-    """The entries of a segment file that are still held."""
+    """The unacknowledged entries of a segment file, which a compaction copies."""
 
     saved: list[tuple[int, int]]
-    """The sequence number and file offset of each."""
+    """The sequence number of each unacknowledged message, and its offset in the segment file to compact."""
     deliveries: list[tuple[range, int]]
 
 
 class SegmentCopy(NamedTuple):
-    """A verified, durable copy that has not replaced its original yet."""
+    """The compacted copy of a segment file. It has been verified and synced, but has not replaced the original yet."""
 
     name: str
     size: int
     seqs: "array[int]"
     offsets: "array[int]"
-    """The new offset of each of those survivors."""
+    """The offset in the new file of each entry in `seqs`."""
 
 
 def copy_segment(files: IndexDirectory, health: DiskHealth, number: int, survivors: Survivors) -> SegmentCopy | None:
-    """Copy a segment's survivors, or return None if one is unreadable. After an error no copy is left."""
+    """Copy a segment's unacknowledged entries to a new file, or return None if one is unreadable.
+
+    After an error no copy is left.
+    """
     copy = None
     target = files.create(Kind.SEGMENT, number, UNFINISHED)
     try:
         _copy(files, number, survivors, target)
         health.sync(target)
         scanner = Scanner(target, files.codec)
-        found = [(each.stamp, each.offset) for block in scanner.blocks() for each in block if each.kind == PUBLISH]
+        found = [(item.stamp, item.offset) for block in scanner.blocks() for item in block if item.kind == PUBLISH]
         if not scanner.damages and [seq for seq, _ in found] == [seq for seq, _ in survivors.saved]:
             seqs = array("Q", [seq for seq, _ in found])
             offsets = array("I", [offset for _, offset in found])

@@ -5,11 +5,14 @@ from collections.abc import Collection, Sequence
 from forebay.msgstore.damage_log import DamageLog
 
 MAX_REMEMBERED = 65536
-"""Beyond this number, an unreadable message that is read twice may be counted twice."""
+"""Maximum number of unreadable messages remembered. Beyond it, one that is read twice may be counted twice."""
 
 
 class IndexDamage:
-    """Passes findings to a `DamageLog`, under the index's directory."""
+    """Reports the corrupt or missing data of one queue index to a `DamageLog`.
+
+    Each report names the index's directory.
+    """
 
     __slots__ = ("_counted", "_directory", "_log")
 
@@ -19,7 +22,11 @@ class IndexDamage:
         self._counted: set[int] = set()
 
     def add_messages(self, seqs: Collection[int], ids: Sequence[bytes] = ()) -> None:
-        """Report unreadable messages. Those that were reported before are damage again, but are counted once."""
+        """Report that the messages with these sequence numbers cannot be read.
+
+        A repeated report of a message marks the index as damaged again, but does not increase the count of unreadable
+        messages.
+        """
         if len(self._counted) > MAX_REMEMBERED:
             self._counted.clear()
         known = dict(zip(seqs, ids, strict=False))
@@ -28,16 +35,16 @@ class IndexDamage:
         self._log.add_messages(self._directory, new)
 
     def add_places(self, places: Collection[str]) -> None:
-        """See `DamageLog`."""
+        """Report damaged records that stay on disk, given a string that identifies each."""
         self._log.add_places(self._directory, places)
 
     def note_places(self, places: Collection[str]) -> None:
-        """Tell where the messages that were just reported are, so that no scan counts them again."""
+        """Record the disk locations of the messages that were just reported, so that no scan counts them again."""
         if places:
             self._log.add(self._directory, places=places)
 
     def forget(self, prefix: str) -> None:
-        """See `DamageLog`."""
+        """Forget the known damage in files whose names begin with `prefix`, before they are replaced."""
         self._log.forget(prefix)
 
     def add_records(self, count: int) -> None:

@@ -1,4 +1,4 @@
-"""A columnar representation of consecutive queue entries."""
+"""Represents consecutive messages of a queue as parallel arrays, with one array per field."""
 
 from array import array
 from collections.abc import Iterable, Iterator, Sequence
@@ -9,19 +9,25 @@ from forebay.msgstore.queue_index.records import QueueEntry
 
 
 class EntryBatch(NamedTuple):
-    """Queue entries with consecutive sequence numbers, stored as columns. See `QueueEntry` for the fields."""
+    """Messages of one queue with consecutive sequence numbers, stored as one array per field.
+
+    `QueueEntry` describes the fields.
+    """
 
     first: int
     """Sequence number of the first entry."""
     ids: list[bytes]
     sizes: "array[int]"
     expiries: "array[int] | None" = None
-    """None when all are 0."""
+    """The expiry time of each entry, or None if no entry expires."""
     bodies: Sequence[bytes | None] | None = None
-    """None when no message is embedded."""
+    """The body of each message that is stored in the queue index itself, and None for the others.
+
+    The whole field is None if all bodies are in the message store.
+    """
     persistent: bool = True
     deliveries: "array[int] | None" = None
-    """None when all are 0."""
+    """The delivery count of each entry, or None if all are 0."""
 
     @property
     def seqs(self) -> range:

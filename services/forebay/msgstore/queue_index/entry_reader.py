@@ -19,26 +19,32 @@ from forebay.msgstore.stats import QueueIndexStats
 from forebay.util.library_log import LibraryLogger
 
 READ_AT_ONCE = 2048
-"""Entries held in memory at a time during a full scan."""
+"""Number of messages that `EntryReader.references` reads at a time while it scans a whole queue index."""
 
 BLOCK = 1 << 20
-"""Maximum bytes per read, not counting the last record."""
+"""Maximum bytes per read from a segment file. A read may exceed this to complete its last record."""
 
 _STORED = HEAD_SIZE + PUBLISH_HEAD.size
-"""Size of a publish record without an embedded body."""
+"""Bytes of a message's record in the queue index, if its body is kept in the separate message store."""
 
 _HEADS = Struct(RECORD.format + PUBLISH_HEAD.format.removeprefix(">"))
-"""All fixed fields of a publish record."""
+"""Binary layout of the fixed-size fields in a message's index record, which precede any message body."""
 
 _SLACK = 8192
-"""Bytes read past the start of the last record, which usually covers all of it."""
+"""Bytes to read from the start of the last requested record, whose length is not known in advance.
+
+This is usually enough for the whole record.
+"""
 
 
 log = LibraryLogger(__name__)
 
 
 class EntryReader:
-    """Reads queue entries and discards damaged ones. The `memory` lock guards the table, and `disk` the files."""
+    """Reads messages from a queue index, and discards those whose records are damaged.
+
+    The lock `memory` guards the in-memory segment table, and the lock `disk` guards the files.
+    """
 
     def __init__(
         self,
@@ -58,9 +64,16 @@ class EntryReader:
         self._memory = memory
         self._disk = disk
         self.closed = False
-        """The index is closed, so another one may have opened its directory and compacted the files."""
+        """Whether the queue index has been closed.
+
+        A new instance of the index may then have opened the same directory and compacted its files.
+        """
         self.failure: Exception | None = None
-        """Set if a failed checkpoint has taken entries back from the files. Only recovery finds them again."""
+        """The fatal disk error of a failed checkpoint, which reads then raise too; otherwise None.
+
+        Such a checkpoint may have removed entries from the segment files. They can be read again only after recovery
+        has reopened the index.
+        """
 
     def batches(self, seqs: range) -> list[EntryBatch]:
         """Return the unacknowledged entries in a range, in order."""
@@ -71,7 +84,10 @@ class EntryReader:
         return sorted(batches, key=lambda batch: batch.first)
 
     def references(self) -> Iterator[tuple[bytes, int]]:
-        """Yield (ID, 1) for each entry whose body is in the message store."""
+        """Yield (message ID, 1) for each message of the queue whose body is in the shared message store.
+
+        The 1 is the number of references that the message adds to that body.
+        """
         with self._memory:
             numbers = [number for number in self._table.numbers() if self._table.segment(number).stored]
         for number in numbers:
@@ -81,7 +97,10 @@ class EntryReader:
                     yield id, 1
 
     def _stored(self, seqs: range) -> list[bytes]:
-        """Return the IDs of unacknowledged, non-embedded messages in a range within one segment."""
+        """Return the IDs of the unacknowledged messages in a range whose bodies are in the message store.
+
+        Messages whose bodies are stored in the index itself are left out. The range must lie within one segment.
+        """
         found: list[bytes] = []
         with self._disk:
             with self._memory:
@@ -128,16 +147,19 @@ class EntryReader:
             file.close()
 
     def _read_moved(self, segment: Segment, file: File, seqs: list[int]) -> list[EntryBatch]:
-        """Find the entries of a file that has been compacted."""
+        """Read the messages `seqs` by scanning their whole segment file.
+
+        This is needed if the file was compacted after this index closed, because the known offsets are then wrong.
+        """
         codec = self._files.codec
         blocks = Scanner(file, codec).blocks()
-        found = {each.stamp: each.offset for block in blocks for each in block if each.kind == PUBLISH}
+        found = {record.stamp: record.offset for block in blocks for record in block if record.kind == PUBLISH}
         with self._memory:
             segment.relocate(ordered := sorted(found), [found[seq] for seq in ordered])
         return list(read_entries(file, codec, [(seq, found[seq]) for seq in seqs if seq in found]))
 
     def _open(self, segment: Segment) -> File | None:
-        """Open a segment's file, or return None if it is missing or unreadable."""
+        """Open a segment's file for reading, or return None if it is missing or unreadable."""
         if self.failure:
             raise self.failure
         try:
@@ -148,7 +170,7 @@ class EntryReader:
             return None
 
     def _discard_damaged(self, segment: Segment, seqs: set[int]) -> None:
-        """Acknowledge and log entries whose records are damaged."""
+        """Remove messages whose index records are damaged from the queue, and log each of them."""
         for seq in sorted(seqs):
             if segment.holds(range(seq, seq + 1)):
                 self._on_unreadable([seq])
@@ -159,7 +181,10 @@ class EntryReader:
 
 
 def read_entries(file: Readable, codec: Codec, saved: Sequence[tuple[int, int]]) -> Iterator[EntryBatch]:
-    """Read the entries at the given (sequence number, offset) pairs, in order, omitting damaged ones."""
+    """Read messages from a segment file in order, and skip the damaged ones.
+
+    `saved` has the sequence number and file offset of each message.
+    """
     for block in _blocks(saved):
         base = block[0][1]
         data = _pread(file, block[-1][1] - base + _SLACK, base)
@@ -170,7 +195,10 @@ def read_entries(file: Readable, codec: Codec, saved: Sequence[tuple[int, int]])
 
 
 def read_stored(file: Readable, codec: Codec, saved: Sequence[tuple[int, int]]) -> Iterator[bytes]:
-    """Like `read_entries`, but yield only the IDs of messages that are not embedded."""
+    """Read messages from a segment file, and yield the IDs of those with a body in the message store.
+
+    `saved` has the sequence number and file offset of each message.
+    """
     for block in _blocks(saved):
         base = block[0][1]
         data = _pread(file, block[-1][1] - base + _SLACK, base)
@@ -190,7 +218,7 @@ def read_stored(file: Readable, codec: Codec, saved: Sequence[tuple[int, int]]) 
 
 
 def _blocks(saved: Sequence[tuple[int, int]]) -> Iterator[list[tuple[int, int]]]:
-    """Group neighboring records into single reads."""
+    """Group (sequence number, file offset) pairs so that one system call can read each group's records."""
     block: list[tuple[int, int]] = []
     for item in saved:
         if block and not block[-1][1] < item[1] < block[0][1] + BLOCK:
@@ -202,7 +230,10 @@ def _blocks(saved: Sequence[tuple[int, int]]) -> Iterator[list[tuple[int, int]]]
 
 
 def _decode_uniform(codec: Codec, data: bytes, block: list[tuple[int, int]]) -> EntryBatch | None:
-    """Decode a block column by column, which is much faster, if its records are intact, consecutive and alike."""
+    """Decode the records of many messages at once, which is much faster than one by one.
+
+    Return None unless the records are intact, have consecutive sequence numbers, and have the same flags.
+    """
     (first, base), (last, end) = block[0], block[-1]
     if last - first + 1 != len(block) or end - base + _STORED > len(data):
         return None

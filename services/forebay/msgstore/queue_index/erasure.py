@@ -1,7 +1,10 @@
-"""Erases an index so that a crash leaves all of it or nothing, because recovery would report a part as a loss.
+"""Deletes the files of a queue index in a way that is safe against crashes.
 
-The journal first moves to the top of the disk, as `erasing.DIRECTORY`, and is deleted last. That needs no space, and
-cannot condemn an index that has been created again since, because that one has a journal.
+Recovery would report a partly deleted index as data loss. So the journal is first moved to the root of the data
+directory and renamed to `erasing.DIRECTORY`, which needs no free space. That file is deleted last. If the next start
+finds it, the start completes the deletion.
+
+An index that was created in the same directory in the meantime is left alone. It is recognized by having a journal.
 """
 
 from contextlib import suppress
@@ -28,7 +31,10 @@ def erase(disk: Disk, directory: str) -> None:
 
 
 def finish_interrupted(disk: Disk) -> None:
-    """Complete the erasures that a crash has interrupted, before any index is opened. Blocks, and raises `OSError`."""
+    """Finish deleting the queue indexes whose deletion was interrupted by a crash.
+
+    Call it before any index is opened. Blocks, and raises `OSError`.
+    """
     for marker in disk.names():
         if marker.startswith(PREFIX):
             directory = unquote(marker.removeprefix(PREFIX))

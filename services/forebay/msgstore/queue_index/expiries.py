@@ -7,16 +7,19 @@ from forebay.msgstore.queue_index.column import Column, PackedColumn
 from forebay.msgstore.queue_index.records import ranges
 
 BLOCK = 1024
-"""Number of consecutive entries that share one cached minimum."""
+"""Number of consecutive messages for which one earliest expiry time is cached, to speed up searches."""
 
 HELD = 1
-"""State of an entry that is published and not acknowledged."""
+"""The state code of a message that has been published and is not acknowledged yet."""
 
 _NEVER, _NOT_TAKEN = array("Q", [0]), bytearray(1)
 
 
 class Expiries:
-    """The expiry time of each entry in a segment, in milliseconds since the epoch. 0 means never."""
+    """The expiry times of the messages in one segment of a queue index.
+
+    Times are in milliseconds since the epoch, and 0 means never.
+    """
 
     __slots__ = ("_block_minimums", "_state", "_taken", "_times")
 
@@ -24,7 +27,10 @@ class Expiries:
         self._state = state
         self._times = Column(_NEVER)
         self._taken = Column(_NOT_TAKEN)
-        """1 for the entries that `take` has returned. They keep their times, to expire again after a restart."""
+        """A flag for each entry: 1 if `take` has already reported the entry as expired.
+
+        A flagged entry keeps its expiry time, so that it expires again after a restart.
+        """
         self._block_minimums: dict[int, int] = {}
 
     def set(self, first: int, expiries: "array[int]") -> None:
@@ -38,11 +44,14 @@ class Expiries:
             self._block_minimums[block] = min(known, soonest) if known and soonest else known or soonest
 
     def pack(self) -> None:
-        """Compress the times until they are next changed."""
+        """Compress the expiry times to save memory. They are decompressed when one of them changes."""
         self._times.pack()
 
     def dump(self) -> tuple[PackedColumn, dict[int, int]]:
-        """Return the times and a lower bound for each block, as if no entry had been taken."""
+        """Return the messages' expiry times, and a lower bound on them for each group of `BLOCK` messages.
+
+        The bounds also cover the messages that `take` has already reported as expired.
+        """
         minimums = self._block_minimums.copy()
         for block in minimums:
             if 1 in self._taken.read(seqs := _block_seqs(block)):
@@ -50,12 +59,15 @@ class Expiries:
         return self._times.dump(), minimums
 
     def load(self, times: PackedColumn, block_minimums: dict[int, int]) -> None:
-        """Take the result of `dump`."""
+        """Restore the messages' expiry times from the result of `dump`.
+
+        `block_minimums` has a lower bound on the times in each group of `BLOCK` messages.
+        """
         self._times.load(times)
         self._block_minimums = block_minimums
 
     def next_expiry(self, seqs: range) -> int:
-        """Return a lower bound on the earliest expiry of the held entries in a range, or 0 if none expires."""
+        """Return a lower bound on the earliest expiry of the unacknowledged entries in a range, or 0 for none."""
         found = 0
         for block, part in _blocks(seqs):
             next_expiry = self._block_minimums.get(block, 0)
@@ -66,7 +78,10 @@ class Expiries:
         return found
 
     def take(self, seqs: range, now: int) -> list[int]:
-        """Return the held entries in a range that have expired. Each is returned once, until its time is set again."""
+        """Return the sequence numbers in `seqs` of the unacknowledged messages that have expired.
+
+        A message is reported only once, unless its expiry time is set again.
+        """
         found: list[int] = []
         for block, part in _blocks(seqs):
             if 0 < self._block_minimums.get(block, 0) <= now:
@@ -82,7 +97,7 @@ class Expiries:
         return min((expiry for _, expiry in self._held(seqs)), default=0)
 
     def _held(self, seqs: range, *, taken_too: bool = False) -> Iterator[tuple[int, int]]:
-        """Yield the sequence number and expiry time of each held entry that has one."""
+        """Yield the sequence number and expiry time of each unacknowledged entry that has one."""
         times, base, start, stop = self._times.locate(seqs)
         stored = range(base + start, base + min(stop, len(times)))
         taken = bytes(len(stored)) if taken_too else self._taken.read(stored)
@@ -95,6 +110,6 @@ def _block_seqs(block: int) -> range:
 
 
 def _blocks(seqs: range) -> Iterator[tuple[int, range]]:
-    """Yield each block's number with its share of a range."""
+    """Split a range of sequence numbers into blocks, and yield each block's number with its part of the range."""
     for block in range(seqs.start // BLOCK, (seqs.stop - 1) // BLOCK + 1):
         yield block, range(max(seqs.start, block * BLOCK), min(seqs.stop, (block + 1) * BLOCK))

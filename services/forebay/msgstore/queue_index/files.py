@@ -35,13 +35,13 @@ class IndexFile(NamedTuple):
     kind: Kind
     number: int
     head: FileHead | None
-    """None if the header is damaged."""
+    """The file's header, or None if it is damaged."""
     guess: bytes | None
-    """The marker of the first record, if the header is damaged."""
+    """The random bytes that start each record, as read from the first record if the file header is damaged."""
 
 
 class IndexDirectory:
-    """The directory of one queue. All its files share one record marker."""
+    """The directory of one queue's index. Every record in its files starts with the same random marker."""
 
     def __init__(self, disk: Disk, directory: str, health: DiskHealth) -> None:
         disk.make_folder(directory)
@@ -53,9 +53,12 @@ class IndexDirectory:
         self.segment_sizes: dict[int, int] = {}
         """Bytes of each segment file, by number; filled by `recover` and updated by checkpoints."""
         self.segment_bytes = 0
-        """Their sum."""
+        """Total size of the segment files in bytes."""
         self.summary_bytes = 0
-        """Size of the summary, which exists only while the index is closed."""
+        """Size in bytes of the summary file, which spares the next start from reading the segment files.
+
+        The file exists only while the index is closed.
+        """
         known = Counter(file.head.marker if file.head else file.guess for file in self.found)
         del known[None]
         best = max(known, key=known.__getitem__, default=None)
@@ -66,7 +69,10 @@ class IndexDirectory:
         return f"{self.directory}/{number:010d}.{kind.value}"
 
     def resize(self, number: int, size: int) -> int:
-        """Record the size of a segment file, 0 if there is none. Returns the previous size."""
+        """Update the remembered size of segment file `number`, and return the previous size.
+
+        A size of 0 means that the file does not exist.
+        """
         previous = self.segment_sizes.pop(number, 0)
         self.segment_bytes += size - previous
         if size:
@@ -86,9 +92,10 @@ class IndexDirectory:
         return file
 
     def recover(self, file: IndexFile, report: RecoveryReport) -> Iterator[tuple[Scanner, list[ScannedRecord]]]:
-        """Yield a file's valid records in blocks, each with the scanner that holds their bodies.
+        """Scan a journal or segment file during recovery, and yield its valid records in lists.
 
-        Also report damage, truncate a torn tail and sync the file.
+        Each list comes with the `Scanner` from which the record bodies can be read. Damage is added to `report`. An
+        incomplete write at the end of the file is cut off, and the file is synced.
         """
         handle = self.disk.open(self.name(file.kind, file.number))
         try:

@@ -3,11 +3,16 @@
     queue directory   0000000007.journal   records of all segments, in the order of events
                       0000000002.segment   records of sequence numbers 2 * 16384 to 3 * 16384 - 1
 
-`sync` makes the journal durable, which is enough to confirm a publish. `checkpoint` writes the records that still
-matter to the segments, syncs them, and only then deletes the journal. A fully acknowledged segment is deleted without
-being read, and one that is mostly acknowledged is compacted. A crash can duplicate records, which is harmless, but
-never loses one. Each journal starts with the marks and the next sequence number, because all earlier messages may have
-been deleted. `close` leaves a summary of the segments, so that the next recovery need not read them.
+`sync` makes the journal durable, which is enough to confirm a publish. `checkpoint` copies the records that are still
+needed to the segment files, syncs those, and only then deletes the journal. A crash can therefore duplicate records,
+which is harmless, but never loses one.
+
+A fully acknowledged segment file is deleted without being read, and a mostly acknowledged one is compacted.
+
+Each new journal starts with the next sequence number and the queue's named counters, such as each publisher's highest
+sequence number. These values could not be derived from the messages, which may all have been deleted.
+
+`close` writes a summary of the segment files, so that the next recovery need not read them.
 """
 
 import errno
@@ -68,7 +73,7 @@ if TYPE_CHECKING:
     from array import array
 
 JOURNAL_LIMIT = 32768
-"""Journal records at which a checkpoint is due."""
+"""Number of records in a queue's journal that triggers a checkpoint, which starts a new journal."""
 
 MAX_JOURNAL_BYTES = 64 << 20
 """Journal size at which a checkpoint is due."""
@@ -77,52 +82,81 @@ MAX_UNSAVED_BYTES = 16 << 20
 """Size of the entries held in memory, and not yet in a segment file, at which a checkpoint is due."""
 
 MAX_FINISHED_BYTES = 8 << 20
-"""Size of the segment files to delete or compact at which a checkpoint is due. One journal record can finish many."""
+"""Total size of the segment files awaiting deletion or compaction at which a checkpoint is due.
+
+A single journal record can make many files obsolete.
+"""
 
 MAX_UNMARKED_BYTES = 1 << 20
-"""Size of the messages after which the journal gets a boundary. Recovery reads those behind the last one."""
+"""Bytes of messages after which a boundary record is written to the journal, to shorten recovery.
+
+A boundary record confirms that the queue's counters, such as publishers' sequence numbers, are written for all earlier
+messages. Recovery therefore has to read only the messages after the last boundary to rebuild the counters.
+"""
 
 CROWDED_DIVISOR = 32
-"""Divides the journal limits of a queue that has had to release its file: thousands of journals could fill the disk."""
+"""Divisor for a queue's journal size limits when more queues are active than can keep a journal open.
+
+It applies to a queue whose journal file had to be closed to stay within the limit of open files. That queue then
+checkpoints sooner, because thousands of full-size journals could fill the disk.
+"""
 
 log = LibraryLogger(__name__)
 
 
 class LevelGroup(Protocol):
-    """What an index needs of the priority levels that it belongs to; see `shared_marks.SharedMarks`."""
+    """The indexes of all priority levels of one queue, which share the queue's named counters.
+
+    Each level's index uses this interface to coordinate its writes. `shared_marks.SharedMarks` implements it.
+    """
 
     home: "QueueIndex"
     carried: dict[bytes, int]
     unsynced: "dict[QueueIndex, None]"
 
     def add(self, levels: "Sequence[QueueIndex]") -> None:
-        """Include levels."""
+        """Add the queue indexes in `levels`, one per priority level, so that they share the queue's counters."""
 
     def take(self) -> None:
-        """Include the entries that precede the home's marks in its next write."""
+        """Select the unwritten changes of the priority levels above 0 for the next commit.
+
+        They must be written together with the queue's named counters, which may count their messages.
+        """
 
     def write(self, index: "QueueIndex", taken: JournalPosition, *, sync: bool) -> None:
-        """Write the marks that the home has taken, and a level's changes."""
+        """Write one priority level's changes up to the position `taken`, and the queue's unwritten counters (marks)."""
 
     def checkpointing(self, index: "QueueIndex", *, everything: bool) -> AbstractContextManager[None]:
-        """Enclose a checkpoint."""
+        """Return a context manager in which `index`, one priority level of a queue, runs its checkpoint.
+
+        On entry, it writes the changes of the queue's other levels that must be durable before that checkpoint.
+        """
         ...
 
 
 class QueueIndex:
-    """The index of one queue. The constructor blocks while it recovers the index and drops transient entries.
+    """The on-disk index of one queue, which records its messages, deliveries and acknowledgements.
+
+    The constructor blocks while it recovers the index and drops the non-persistent messages. Raises `FormatError` for
+    files in a newer format.
 
     `publish`, `deliver`, `acknowledge`, `mark` and `take` do no I/O and must be called on one thread. `write`, `sync`,
-    `checkpoint`, `read`, `references`, `close` and `erase` block, and may run concurrently on other threads. Raises
-    `FormatError` for files in a newer format. Indexes that share `journals` share a limit of open files, and those that
-    share `usage` are counted together. `reserve` provides the space for acknowledgements on a full disk.
-    `postponed` returns the IDs of the bodies that wait for disk space; an entry that refers to one is not written.
-    After a disk error, no index with the same `fault` writes any more.
-    `damage` records everything that is missing or damaged.
+    `checkpoint`, `read`, `references`, `close` and `erase` block, and may run concurrently on other threads.
+
+    Several indexes can share the objects that are passed to the constructor. `journals` limits their open files, and
+    `usage` adds up their disk and memory use. `fault` stops all of them from writing after a disk error. `reserve`
+    provides the space for acknowledgements on a full disk, and `damage` records everything that is missing or damaged.
+
+    `postponed` is a function that returns the IDs of the message bodies that wait for disk space. The index does not
+    write a message while its body is waiting.
     """
 
     replicated = False
-    """Mirrors are compared with it, also after it has been closed."""
+    """Whether the queue is replicated to mirror pods.
+
+    If so, unreadable messages are reported even after the index has closed, because the mirrors are still compared with
+    it.
+    """
 
     @renamed(folder="directory")
     def __init__(
@@ -140,10 +174,10 @@ class QueueIndex:
         begun = perf_counter()
         self._damage = IndexDamage(damage, directory)
         self.report = RecoveryReport()
-        """The result of recovery."""
+        """Statistics of the recovery that ran when the index was opened, with the damage that it found."""
         self.stats = QueueIndexStats()
         self.shared: LevelGroup | None = None
-        """Set if this is one of a queue's priority levels."""
+        """The group of priority levels that this index belongs to, or None if its queue has no priorities."""
         self._usage = usage or IndexUsage()
         self._reserve = reserve or Reserve()
         self._postponed = postponed
@@ -154,12 +188,15 @@ class QueueIndex:
         self._totals = self._table.totals
         self._buffer = JournalBuffer()
         self._marks = QueueMarks()
-        """The marks that have been written. The buffer has the newer ones."""
+        """The named counters (marks) that have been written to disk. Newer values are in the journal buffer."""
         self._buffer_lock = Lock()  # Guards the unwritten changes, the segments and the marks.
         self._disk_lock = Lock()  # Guards the files. The event loop may try it, but never waits for it.
         self._journals = journals or OpenJournals()
         self._divisor = 1
-        """`CROWDED_DIVISOR` if the journal has been released since the last checkpoint."""
+        """Factor by which the journal's size limits are reduced to make checkpoints due sooner; normally 1.
+
+        It is `CROWDED_DIVISOR` if the journal file was closed since the last checkpoint, because too many were open.
+        """
         self._unmarked_bytes = 0
         self._closed = False
         recovery = IndexRecovery(self._files, self._table, self._marks)
@@ -188,18 +225,22 @@ class QueueIndex:
             self._verifier.locate,
         )
         self.next_seq = recovery.next_seq()
-        """One past the highest sequence number ever published. It never decreases."""
+        """The sequence number for the next message: the highest one ever published, plus 1. It never decreases."""
         self._written_seq = self.next_seq
-        """The same, for the entries that have been written."""
+        """One past the highest sequence number that has been written to disk."""
         self.taken = self._buffer.end()
-        """End of the buffer at the last `take`."""
+        """Marks the end of the changes that `take` last selected for writing to the journal."""
         self.incomplete = recovery.incomplete()
-        """Whether recovery found an index file missing or truncated."""
+        """Whether a journal or segment file was missing or truncated when the index was opened."""
         self._report_recovered_damage()
         self.recovered_bytes = self._totals.message_bytes
-        """Total size of the recovered messages."""
+        """Total size in bytes of the messages that were in the queue after the index was recovered."""
         self.saved_section = recovery.saved_section
-        """The last section of the write-ahead log that the files include; see `wal.logged_index`."""
+        """How far this index's own files have caught up with the shared write-ahead log.
+
+        The log numbers each set of changes (section) that this index commits. This is the number of the last set that
+        the files include.
+        """
         self._finish_recovery(recovery)
         self.report.messages = len(self)
         self.report.seconds = perf_counter() - begun
@@ -222,7 +263,10 @@ class QueueIndex:
         self._journals.use(self._release_journal)
 
     def _sync_directory(self) -> None:
-        """Make the file names durable, which a killed process may have failed to do."""
+        """Sync the index's directory so that its file names are durable.
+
+        An earlier process may have been killed before it did so.
+        """
         try:
             self._health.sync_directory()
         except OSError as error:
@@ -257,7 +301,10 @@ class QueueIndex:
 
     @property
     def checkpoint_due(self) -> bool:
-        """Whether the journal, the unsaved entries or the files to delete or compact have reached a limit."""
+        """Whether the index should run a checkpoint, which moves the journal's changes to the segment files.
+
+        That is so if the journal is too large, unsaved messages use too much memory, or enough disk space can be freed.
+        """
         totals = self._totals
         with self._buffer_lock:
             shrunk = list(totals.shrunk.values())
@@ -275,24 +322,33 @@ class QueueIndex:
         return self._usage.exceeds_share(memory)
 
     def _gain(self, segment: Segment) -> int:
-        """Return the bytes that deleting or compacting a segment's file frees; 0 unless it is mostly garbage."""
+        """Return the bytes that deleting or compacting a segment's file would free.
+
+        The result is 0 unless most of the file is obsolete.
+        """
         garbage = self._files.segment_sizes.get(segment.number, 0) - FILE_HEAD_SIZE - segment.live_bytes
         return garbage if garbage > segment.live_bytes and not (segment.damaged and segment.live) else 0
 
     def _sparse_segments(self, *, busy: bool = False) -> list[Segment]:
-        """Return the segments to compact. If `busy`, consumers are about to finish the one that they work through."""
+        """Return the segments that have so many acknowledged entries that compacting their files is worthwhile.
+
+        With `busy`, omit the segment with the most recent acknowledgement, because consumers are about to empty it.
+        """
         with self._buffer_lock:
             current = next(reversed(self._totals.shrunk.values()), None) if busy else None
-            return [each for each in self._table.segments() if each.live and each is not current and self._gain(each)]
+            return [part for part in self._table.segments() if part.live and part is not current and self._gain(part)]
 
     # Changes
     def publish(self, entries: Sequence[QueueEntry]) -> None:
-        """Add entries. They are durable after the next `sync`."""
+        """Add entries for new messages to the queue index. They are durable after the next `sync`."""
         for batch in to_batches(entries):
             self.publish_batch(batch)
 
     def publish_batch(self, batch: EntryBatch) -> None:
-        """Like `publish`, but faster. Sequence numbers that were already published are skipped."""
+        """Add a batch of messages to the queue index, faster than `publish` does.
+
+        Messages whose sequence numbers were already published are skipped.
+        """
         first, ids, sizes, expiries, bodies, persistent, _ = batch
         heads = encode_heads(self._codec, first, ids, sizes, expiries, bodies, persistent=persistent)
         journaled = JournaledBatch.of(batch, heads)
@@ -316,9 +372,10 @@ class QueueIndex:
             self._buffer.add(encode_acknowledge(self._codec, seqs))
 
     def mark(self, name: bytes, value: int) -> None:
-        """Raise the named mark to `value`. The mark becomes durable together with the entries published before it.
+        """Raise a mark, which is a named counter stored with the queue, to `value`.
 
-        Up to 10,000 marks are kept, and the least recently set is evicted. See also `queuemarks.PINNED`.
+        The mark becomes durable together with the entries published before it. Up to 10,000 marks are kept, and the
+        least recently set is evicted. See also `marks.PINNED`.
         """
         home = self._home
         with home._buffer_lock:
@@ -326,25 +383,35 @@ class QueueIndex:
 
     @property
     def _home(self) -> "QueueIndex":
-        """The index that keeps this one's marks."""
+        """The index that stores this queue's named counters (marks).
+
+        It is this index, unless the queue has several priority levels.
+        """
         return self.shared.home if self.shared else self
 
     def replace_marks(self, values: Mapping[bytes, int]) -> None:
-        """Replace all marks, even with lower values. Blocks until they are durable, and raises like `checkpoint`."""
+        """Replace all named counters (marks), even with lower values.
+
+        Blocks until they are durable, and raises like `checkpoint`.
+        """
         if self._home is self or list(self.marks().items()) != list(values.items()):
             marks = QueueMarks()
             marks.update(values.items())
             self._home._save(everything=True, marks=marks)
 
     def has_acknowledged(self, seqs: range) -> bool:
-        """Return whether `publish_batch` would skip any of these numbers as acknowledged."""
+        """Return whether the index remembers any of these sequence numbers as acknowledged.
+
+        `publish_batch` would skip a message with such a number.
+        """
         with self._buffer_lock:
             return any(segment.has_acknowledged(part) for segment, part in self._table.known(seqs))
 
     def republish(self, batch: EntryBatch) -> None:
-        """Publish entries under numbers that may have been acknowledged, to repair a replica.
+        """Repair a replica by adding entries again, even if their sequence numbers are recorded as acknowledged.
 
-        Blocks until they are durable, and nothing else may change the index meanwhile. After an error, reopen it.
+        Blocks until the entries are durable. Nothing else may change the index meanwhile. After an error, reopen the
+        index.
         """
         # Replaying a journal skips acknowledged numbers, so neither the old nor the new records may remain in one.
         self.checkpoint()
@@ -355,7 +422,7 @@ class QueueIndex:
         self.checkpoint()
 
     def marks(self) -> dict[bytes, int]:
-        """Return the value of each mark."""
+        """Return the value of each named counter (mark) that is stored with the queue."""
         home = self._home
         with home._buffer_lock:
             marks = home._marks.copy()
@@ -366,12 +433,19 @@ class QueueIndex:
         return [change.mark for change in self._buffer.waiting if change.mark]
 
     def seqs_after_marks(self) -> list[range]:
-        """Return the sequence numbers that recovery found after the last mark. Their marks may have been lost."""
+        """Return the sequence numbers of the recovered messages that the queue's counters may not reflect.
+
+        A queue stores named counters, such as each publisher's highest sequence number. These messages follow the last
+        counter record in the journal, so a crash may have lost their counter updates.
+        """
         return list(self._unmarked)
 
     # Writing
     def take(self) -> JournalPosition | None:
-        """Return the position to `write` up to, or None if there are no unwritten changes."""
+        """Select the index's unwritten changes for a commit, and return the position to pass to `write`.
+
+        Return None if there are no such changes.
+        """
         with self._buffer_lock:
             self.taken = self._buffer.end()
             taken = self.taken if self._buffer.waiting else None
@@ -380,10 +454,13 @@ class QueueIndex:
         return taken
 
     def write(self, taken: JournalPosition, *, sync: bool = True) -> None:
-        """Append the changes up to a position to the journal, and sync it unless `sync` is false.
+        """Write the buffered changes to the journal, and sync it unless `sync` is false.
 
-        Changes that a checkpoint has covered meanwhile are skipped. Raises `DiskFullError`, after which nothing is lost
-        and the call can be retried with the same or a newer position, or `StoreFailedError`, which is fatal.
+        `taken` is a result of `take`, and marks the end of the changes to write. Changes that a checkpoint has saved
+        meanwhile are skipped.
+
+        Raises `DiskFullError` if the disk is full, or `StoreFailedError` for a fatal disk error. A full disk loses
+        nothing, and the call can be retried with the same or a newer `taken`.
         """
         if self.shared:
             self.shared.write(self, taken, sync=sync)
@@ -393,7 +470,12 @@ class QueueIndex:
     def write_level(
         self, taken: JournalPosition, *, sync: bool, copies: Sequence[MarkCopy] = (), with_carried: bool = False
     ) -> None:
-        """Like `write`, without regard to other priority levels. The options are for `SharedMarks`."""
+        """Write this index's changes up to the position `taken`, without the queue's other priority levels.
+
+        `SharedMarks` uses the options to store the named counters that all levels share. `copies` are copies of
+        counters to append to this journal. `with_carried` makes level 0 write the counters that so far only other
+        levels have on disk.
+        """
         with self._writing():
             self._append(taken, copies, with_carried=with_carried)
             if sync:
@@ -408,7 +490,10 @@ class QueueIndex:
 
     @contextmanager
     def _writing(self) -> Iterator[None]:
-        """Hold the disk lock, and count the journal as open afterwards, even after an error."""
+        """Hold the lock on the index files during a write.
+
+        Afterward, count the journal toward the limit on open journal files, even if the write failed.
+        """
         try:
             with self._disk_lock:
                 self._health.check()
@@ -457,12 +542,12 @@ class QueueIndex:
         if carried:
             carried.clear()
             self.generation += 1
-        self._unmarked_bytes = (0 if boundary else self._unmarked_bytes) + sum(sum(each.sizes) for each in entries)
+        self._unmarked_bytes = (0 if boundary else self._unmarked_bytes) + sum(sum(batch.sizes) for batch in entries)
         self.mark_written(changes)
         self.stats.journal_writes += sum(change.records for change in changes)
 
     def _append_records(self, buffers: list[bytes], size: int, *, new_data: bool, urgent: bool) -> None:
-        """Append to the journal. Only what helps to free space may take it from the reserve."""
+        """Append records to the journal. Only writes that help to free space may use the disk reserve."""
         reserve = self._reserve
         if not new_data:
             reserve.retry(lambda: self._journal.append(buffers), size)
@@ -474,7 +559,7 @@ class QueueIndex:
         self._journal.append(buffers)
 
     def mark_written(self, changes: Sequence[JournalChange]) -> None:
-        """Remove changes from the buffer once they are on disk."""
+        """Remove changes from the in-memory journal buffer, because they have been written to disk."""
         with self._buffer_lock:
             self._buffer.remove(changes)
             for change in changes:
@@ -493,15 +578,18 @@ class QueueIndex:
         self.write(self.take() or JournalPosition(0))
 
     def checkpoint(self, *, taken_only: bool = False) -> None:
-        """Move the journal's records to the segments. Errors are those of `sync`, and leave the journal in place.
+        """Move the journal's records to the segment files. Raises like `sync`, and then keeps the journal.
 
-        With `taken_only`, entries and marks that have not been written are left for a later `write`: the bodies that
-        they refer to may not be stored yet.
+        With `taken_only`, new entries and counter updates that are not in the journal yet are left for a later `write`.
+        The message bodies that they refer to may not be stored yet.
         """
         self._save(everything=not taken_only, busy=taken_only)
 
     def reclaim(self, group: CheckpointGroup | None = None) -> None:
-        """Checkpoint what has been written, if that frees enough. Safe at any time. Raises like `checkpoint`."""
+        """Run a checkpoint if it would free enough disk space, or free memory while the indexes exceed their budget.
+
+        Only changes that are already written are included. It is safe to call at any time. Raises like `checkpoint`.
+        """
         with self._buffer_lock:
             segments = self._table.segments()
             to_copy = sum(segment.journaled_bytes() for segment in segments)
@@ -512,7 +600,10 @@ class QueueIndex:
             self._usage.skip(self._files.directory)
 
     def _save_written(self, group: CheckpointGroup | None) -> None:
-        """Checkpoint what has been written. An index with its own journal cannot wait for a group."""
+        """Run a checkpoint that covers only the changes that are already written to the journal.
+
+        `group` is ignored. Only an index that uses the shared write-ahead log can wait for a group of checkpoints.
+        """
         self._save(everything=False)
 
     def _save(self, *, everything: bool, busy: bool = False, marks: QueueMarks | None = None) -> None:
@@ -537,7 +628,11 @@ class QueueIndex:
         return self._checkpoint.shrink(finished, self._sparse_segments(busy=busy), self._written_seq)
 
     def _begin_saving(self, next_seq: int) -> list[SegmentSave]:
-        """Take the unsaved changes. A file that was finished after `_shrink_steps` is left to the next checkpoint."""
+        """Collect each segment's unsaved changes for a checkpoint to write.
+
+        No segment file is marked for deletion here, because `_shrink_steps` has already done this checkpoint's
+        deletions. A file that became fully acknowledged since then is deleted by the next checkpoint.
+        """
         work = self._table.begin_saving(next_seq)
         return [saving._replace(done=False) if saving.segment.has_file else saving for saving in work]
 
@@ -546,7 +641,7 @@ class QueueIndex:
             changes = self._buffer.until(self._buffer.end()) if everything else []
             next_seq = self.next_seq if everything else self._written_seq
             work = self._begin_saving(next_seq)
-            journaled = self._buffer.journaled - sum(each.records for each in self._buffer.waiting[len(changes) :])
+            journaled = self._buffer.journaled - sum(change.records for change in self._buffer.waiting[len(changes) :])
             if marks is None:
                 marks = self._marks.copy() if changes else self._marks
                 marks.update(change.mark for change in changes if change.mark)
@@ -560,7 +655,7 @@ class QueueIndex:
 
     @contextmanager
     def _saving(self, work: list[SegmentSave]) -> Iterator[None]:
-        """Enclose the writing of a checkpoint, and keep its changes for the next one if that fails."""
+        """Wrap the writing of a checkpoint. If the write fails, keep its changes for the next checkpoint."""
         saved = False
         try:
             yield
@@ -598,12 +693,15 @@ class QueueIndex:
         return [*records, encode_empty(self._codec, GENERATION, self.generation + 1)]
 
     def taken_changes(self) -> list[JournalChange]:
-        """Return the unwritten changes before the last `take`."""
+        """Return the unwritten changes up to the journal position that `take` last recorded."""
         with self._buffer_lock:
             return self._buffer.until(self.taken)
 
     def begin_generations(self) -> None:
-        """Record durably that this index has the marks of all priority levels."""
+        """Write a journal record saying that this index stores the named counters of all priority levels.
+
+        The record is synced, and sets the version number (generation) of those counters to 1.
+        """
         with self._writing():
             record = encode_empty(self._codec, GENERATION, 1)
             try:
@@ -615,7 +713,10 @@ class QueueIndex:
             self.generation = 1
 
     def join(self, shared: LevelGroup) -> list[MarkCopy]:
-        """Use the marks of a queue from now on, and return the copies that recovery has found."""
+        """Join a group of priority levels that share one set of named counters (marks).
+
+        Returns the copies of those counters that recovery found in this index's journal.
+        """
         with self._disk_lock, self._buffer_lock:
             self.shared, copies, self._copies = shared, self._copies, []
             if shared.home is not self:
@@ -625,7 +726,7 @@ class QueueIndex:
             return copies
 
     def recover_marks(self, marks: Sequence[tuple[bytes, int]]) -> None:
-        """Set marks that other levels have on disk."""
+        """Restore named counters (marks) that are on disk only in the journals of other priority levels."""
         with self._buffer_lock:
             self._marks.update(marks)
 
@@ -635,7 +736,7 @@ class QueueIndex:
         return [entry for batch in self.read_batches(seqs) for entry in batch.entries()]
 
     def read_batches(self, seqs: range) -> list[EntryBatch]:
-        """Like `read`, but return batches."""
+        """Return the unacknowledged entries in a range, in order, as batches."""
         return self._reader.batches(seqs)
 
     def report_unreadable(self, seqs: Collection[int], ids: Sequence[bytes] = ()) -> None:
@@ -645,39 +746,48 @@ class QueueIndex:
 
     @property
     def has_only_segment_damage(self) -> bool:
-        """Whether all entries that recovery may have dropped lie within `flawed_ranges`."""
-        in_segments = sum(not each.torn and each.file.endswith(Kind.SEGMENT.value) for each in self.report.damages)
+        """Whether all damage that recovery found is inside segment files, and no file is missing or truncated.
+
+        Any lost messages then have sequence numbers within `flawed_ranges`.
+        """
+        in_segments = sum(not found.torn and found.file.endswith(Kind.SEGMENT.value) for found in self.report.damages)
         return not self.incomplete and in_segments == self.report.damaged
 
     def flawed_ranges(self) -> list[range]:
-        """Return the sequence numbers of the segment files in which damage has been found, ascending."""
+        """Return the range of sequence numbers that each damaged segment file covers, in ascending order."""
         with self._buffer_lock:
-            flawed = {*self._verifier.recovered_flaws, *(each.number for each in self._table.segments() if each.flawed)}
+            flawed = {*self._verifier.recovered_flaws, *(part.number for part in self._table.segments() if part.flawed)}
         return [segment_range(number, self.next_seq) for number in sorted(flawed)]
 
     def report_gap(self, first: int, last: int) -> None:
-        """Report that the sections with these numbers are missing from the write-ahead log."""
+        """Report that the write-ahead log lacks this index's commits (sections) numbered `first` to `last`."""
         self.report.damaged += 1
         self._damage.add_places([f"{self._files.directory}/sections {first} {last}"])
 
     def holding(self, seqs: range) -> list[range]:
-        """Return the unacknowledged sequence numbers in a range."""
+        """Return the sequence numbers in `seqs` whose messages are still unacknowledged, as ranges."""
         with self._buffer_lock:
             return self._table.holding(seqs)
 
     def may_have_stored(self, seqs: range) -> bool:
-        """Return False if all messages in a range are certain to be embedded."""
+        """Return whether any message in `seqs` may have its body in the shared message store.
+
+        False means that all their bodies are stored in the queue index itself.
+        """
         with self._buffer_lock:
             return any(segment.stored for segment, _ in self._table.known(seqs))
 
     def delivery_counts(self, seqs: range) -> list[tuple[range, int]]:
-        """Return the held numbers of a range that were delivered, grouped by how often."""
+        """Return the unacknowledged sequence numbers in a range that were delivered, grouped by delivery count."""
         with self._buffer_lock:
             known = self._table.known(seqs)
-            return [(each, times) for segment, part in known for each, times in segment.delivery_counts(part) if times]
+            return [(run, times) for segment, part in known for run, times in segment.delivery_counts(part) if times]
 
     def next_expiry(self, seqs: range) -> int:
-        """Return a lower bound on the earliest expiry in a range, or 0 if nothing expires."""
+        """Return the earliest time at which a message in `seqs` may expire, or 0 if none expires.
+
+        The real expiry may be later.
+        """
         with self._buffer_lock:
             return self._table.next_expiry(seqs)
 
@@ -687,7 +797,10 @@ class QueueIndex:
             return self._table.take_expired(seqs, now)
 
     def set_expiries(self, first: int, expiries: "array[int]") -> None:
-        """Set the expiry times of consecutive entries again, so that `take_expired` can return them."""
+        """Set the expiry times of consecutive messages, starting at the sequence number `first`.
+
+        `take_expired` can then report these messages even if it has reported them before.
+        """
         with self._buffer_lock:
             self._table.set_expiries(first, expiries)
 
@@ -700,17 +813,28 @@ class QueueIndex:
     # Verification
     @property
     def unverified(self) -> bool:
-        """Whether `verify_next` has work: recovery has taken segments from a summary, without reading them."""
+        """Whether some segment files still have to be scanned for damage by `verify_next`.
+
+        Recovery skips the scan of the segments that it loads from a summary file.
+        """
         return bool(self._verifier.waiting) and not self._closed
 
     def verify_next(self) -> int:
-        """Scan one such segment for damage, and return the bytes read. Blocks, and raises `OSError`."""
+        """Check the next unverified segment file for damage, and return the bytes read.
+
+        A file is unverified if recovery loaded its state from the summary file instead of reading it.
+
+        Blocks, and raises `OSError`.
+        """
         with self._disk_lock:
             return self._verifier.verify_next() if self.unverified else 0
 
     # Shutdown
     def close(self) -> None:
-        """Sync, checkpoint and close. Without disk space or time, the checkpoint is skipped; the journal suffices."""
+        """Sync the index, run a checkpoint, and close the files.
+
+        The checkpoint is skipped if disk space or time runs out. Recovery then replays the changes from the journal.
+        """
         try:
             self.sync()
             changed = self._buffer.journaled or not self._table.saved or self._sparse_segments()

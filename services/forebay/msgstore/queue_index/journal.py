@@ -20,33 +20,42 @@ _POSITION = attrgetter("position")
 
 
 class JournalPosition(NamedTuple):
-    """A position in the journal buffer. It stays valid if writing up to it fails."""
+    """A point in the sequence of a queue index's changes, up to which they are to be written.
+
+    It stays valid if that write fails.
+    """
 
     upto: int
-    """The number of changes since the index was opened."""
+    """The end of the changes to write, given as a count of all changes since the queue index was opened."""
 
 
 class Urgent(JournalPosition):
-    """A position up to which new entries may take disk space from the reserve, because they free other space."""
+    """Marks the end of the changes to write, and lets that write use the emergency reserve of disk space.
+
+    It is for new messages that free disk space elsewhere once they are written.
+    """
 
     __slots__ = ()
 
 
 class Removals(JournalPosition):
-    """A position up to which only acknowledgements and deliveries are written. Entries and marks stay buffered."""
+    """Marks the end of the changes to write, and limits that write to acknowledgements and deliveries.
+
+    New messages and updates of the queue's named counters stay in the buffer.
+    """
 
     __slots__ = ()
 
 
 class JournalChange(NamedTuple):
-    """The records produced by one call to the index."""
+    """One change to a queue index, such as a publish or an acknowledgement, encoded as journal records."""
 
     position: int
     buffers: list[bytes]
     """The encoded records, to be concatenated."""
     records: int
     size: int
-    """Bytes of the buffers."""
+    """Total size in bytes of the encoded journal records in `buffers`."""
     entries: EntryBatch | None = None
     mark: tuple[bytes, int] | None = None
 
@@ -58,10 +67,13 @@ class JournalBuffer:
         self.waiting: list[JournalChange] = []
         self._added = 0
         self.journaled = 0
-        """Records since the last checkpoint, whether written or not."""
+        """Number of journal records added since the last checkpoint, including those not yet written to disk."""
 
     def add(self, record: bytes, mark: tuple[bytes, int] | None = None) -> None:
-        """Append a change that consists of one record."""
+        """Buffer one encoded record for writing to the journal.
+
+        If the record sets one of the queue's named counters, `mark` has the name and the value.
+        """
         self.waiting.append(JournalChange(self._added, [record], 1, len(record), None, mark))
         self._added += 1
         self.journaled += 1
@@ -73,18 +85,24 @@ class JournalBuffer:
         self.journaled += len(entries.ids)
 
     def end(self) -> JournalPosition:
-        """Return the current end position."""
+        """Return a `JournalPosition` that covers all changes added to the buffer so far."""
         return JournalPosition(self._added)
 
     def until(self, taken: JournalPosition) -> list[JournalChange]:
-        """Return the changes that a position selects."""
+        """Return the buffered changes that come before the journal position `taken`.
+
+        If `taken` is of the subclass `Removals`, return only acknowledgements and delivery counts.
+        """
         changes = self.waiting[: bisect_left(self.waiting, taken.upto, key=_POSITION)]
         if isinstance(taken, Removals):
             return [change for change in changes if change.entries is None and change.mark is None]
         return changes
 
     def remove(self, changes: Sequence[JournalChange]) -> None:
-        """Remove changes that `until` has returned, once they are written."""
+        """Remove changes from the buffer after they were written to the journal.
+
+        `changes` must be a result of `until`.
+        """
         if not changes or self.waiting[len(changes) - 1] is changes[-1]:
             del self.waiting[: len(changes)]
         else:
@@ -93,14 +111,15 @@ class JournalBuffer:
 
 
 def coalesce(buffers: list[bytes], size: int) -> list[bytes]:
-    """Join buffers of this total size, which makes writing them faster, unless the copy would be large."""
+    """Join write buffers into one for a faster write, unless their total `size` is too large to copy."""
     return [b"".join(buffers)] if size <= MAX_JOINED_BYTES else buffers
 
 
 class Journal:
-    """The current journal file, and older ones that no checkpoint has deleted yet. Not thread-safe.
+    """The append-only file in which a queue index records its changes between checkpoints.
 
-    `numbers` lists the journals that recovery found, in ascending order.
+    The object also tracks older journal files until a checkpoint deletes them. `numbers` lists the file numbers that
+    recovery found, in ascending order. Not thread-safe.
     """
 
     def __init__(self, files: IndexDirectory, numbers: list[int], health: DiskHealth) -> None:
@@ -108,11 +127,11 @@ class Journal:
         self._numbers = numbers
         self._health = health
         self._file: File | None = self._last() if numbers else self._create(b"")
-        """None while it is released."""
+        """The open journal file, or None while its descriptor is released."""
         self._size = self._file.size()
         self._closed = False
         self.initial_size = FILE_HEAD_SIZE
-        """The part of the size that a checkpoint would write again."""
+        """Size of the journal's header and initial records, which a checkpoint would write again."""
         self.unsynced = False
         """Whether there are appended records that have not been synced."""
 
@@ -132,7 +151,10 @@ class Journal:
             self.unsynced = False
 
     def replace(self, start: bytes) -> None:
-        """Start a new journal with the records in `start`. After an `OSError`, the old one stays in use."""
+        """Switch to a new journal file that begins with the encoded records in `start`.
+
+        If this raises `OSError`, the old file stays in use.
+        """
         file = self._file
         self._file = self._create(start)
         self._size = self.initial_size = self._file.size()
@@ -141,7 +163,7 @@ class Journal:
         self.unsynced = False
 
     def delete_former(self) -> None:
-        """Delete the journals that a durable one has replaced. Raises `OSError`."""
+        """Delete all journal files except the current one, which must already be durable. Raises `OSError`."""
         for number in self._numbers[:-1]:
             self._files.disk.unlink(self._files.name(Kind.JOURNAL, number))
             self._numbers.remove(number)
@@ -153,9 +175,9 @@ class Journal:
         return self._size
 
     def release(self) -> None:
-        """Give up the file descriptor until the next append. Raises `StoreFailedError`.
+        """Close the journal's file descriptor until the next append. Raises `StoreFailedError`.
 
-        It syncs first, because a write error might not be reported to a descriptor that is opened later.
+        The file is synced first, because a write error might not be reported to a descriptor that is opened later.
         """
         self.sync()
         self._close_file()

@@ -1,4 +1,4 @@
-"""Limits the file descriptors that the journals of a store's queues hold, and the time to close them all."""
+"""Limits how many queue journals are open at once, and how long closing all of them may take."""
 
 import resource
 from collections import OrderedDict
@@ -9,9 +9,15 @@ from time import monotonic
 
 MAX_OPEN_JOURNALS = 256
 DESCRIPTOR_DIVISOR = 4
-"""Journals take at most this fraction of the process's limit of open files."""
+"""Limits the share of file descriptors that queue journals may use.
+
+The process's limit on open files is divided by this number.
+"""
 CLOSING_SECONDS = 5.0
-"""Time for the checkpoints of queues that close together. Thousands would outlast the shutdown timeout."""
+"""Total seconds that queues may spend on checkpoints when many close together, as at shutdown.
+
+Without a limit, the checkpoints of thousands of queues would exceed the shutdown timeout.
+"""
 
 
 class OpenJournals:
@@ -25,9 +31,10 @@ class OpenJournals:
         self._closing_since = self._last_closed = -inf
 
     def use(self, release: Callable[[], None]) -> None:
-        """Record the use of a journal, and release the least recently used one if too many are open.
+        """Record that a journal was just used, and close the least recently used one if too many are open.
 
-        Blocks. The caller must not hold a lock that a `release` takes.
+        Each journal is identified by `release`, the function that closes its file. The call blocks, and the caller must
+        not hold a lock that such a function takes.
         """
         with self._lock:
             self._by_age[release] = None
@@ -38,7 +45,11 @@ class OpenJournals:
         oldest()
 
     def may_checkpoint_on_close(self) -> bool:
-        """Return whether a closing index has time for a checkpoint. If not, the next start makes up for it."""
+        """Return whether a queue index that is closing still has time to run a checkpoint.
+
+        Indexes that close in quick succession, as at shutdown, have `CLOSING_SECONDS` in total. The remaining ones skip
+        their checkpoint, which then runs at the next start.
+        """
         with self._lock:
             now = monotonic()
             if now - self._last_closed > CLOSING_SECONDS:

@@ -1,17 +1,22 @@
 """The record formats of a queue index, which are the same in journals and segment files.
 
-They use the framing in `record`. The stamp is the sequence number, or the first of a range. The bodies are:
+Each record has the header that `msgstore.record` defines, which includes a number (the stamp) and an ID field. For the
+first three kinds, the stamp is the message's sequence number, or the first of a range. Their bodies are as follows,
+with sizes in bytes:
 
-    publish      flags 1 | zero 3 | message size 4 | expiry 8 | the message, if it is embedded
+    publish      flags 1 | zero 3 | message size 4 | expiry 8 | the message, if it is stored in the index
     deliver      range length 4 | delivery count 4
     acknowledge  range length 4
-    mark         the mark's name; the stamp is its value (journals only)
-    horizon      empty; the stamp is the first unused sequence number, and the ID is the total size of the
-                 segment files, or 0 if unknown (journals only)
-    copy         like a mark, but of another priority level; the ID is its generation (journals only)
-    generation   empty; the stamp is the generation of the marks that all priority levels share (journals only)
-    boundary     empty; the marks of all earlier entries have been written (journals only)
-    logged       empty; the stamp is the last section of the write-ahead log that the files include (journals only)
+
+The other kinds occur only in journals, and have no body unless noted:
+
+    mark         Sets one of the queue's named counters. The body is the name, and the stamp is the value.
+    horizon      The stamp is the first unused sequence number. The ID is the total size of the segment files, or 0
+                 if that is unknown.
+    copy         Like a mark record, but for a counter that another priority level owns. The ID is the generation.
+    generation   The stamp is the generation (version number) of the counters that all priority levels share.
+    boundary     States that the counter updates for all earlier messages have been written.
+    logged       The stamp numbers the last set of changes in the write-ahead log that the index files include.
 
 Readers skip records of unknown kinds.
 """
@@ -36,19 +41,26 @@ BOUNDARY = 8
 LOGGED = 9
 
 EMBED_BELOW = 4096
-"""Messages of this size or larger go to the message store even if only one queue receives them."""
+"""Messages smaller than this many bytes are stored inside the queue index, if only one queue receives them.
+
+Temporary queues and the queue of delayed messages store them there even if several queues receive them. In all other
+cases, messages go to the shared message store.
+"""
 
 PUBLISH_HEAD = Struct(">BxxxIQ")
 """The fixed part of a publish record's body: flags, size and expiry."""
 _PUBLISH_SUMMED = Struct(">BBxxIQ16sBxxxIQ")
 """The fields of a publish record between the checksum and the embedded message."""
 _PUBLISH_RECORD = Struct(f">8sI{_PUBLISH_SUMMED.size}s")
-"""A publish record up to the embedded message: marker, checksum and those fields."""
+"""Binary layout of a message's index record, without the message body.
+
+It has the marker that starts each record, the checksum, and the fields packed by `_PUBLISH_SUMMED`.
+"""
 _DELIVER = Struct(">II")
 _ACKNOWLEDGE = Struct(">I")
 PERSISTENT = 1
 EMBEDDED = 2
-"""Flags of a publish record."""
+"""Flag in a message's index record: the body is in that record, not in the shared message store."""
 _NO_ID = bytes(16)
 
 
@@ -62,17 +74,17 @@ class QueueEntry(NamedTuple):
     size: int
     """Message size in bytes."""
     expiry: int = 0
-    """Milliseconds since the epoch; 0 for never."""
+    """Expiry time in milliseconds since the epoch, or 0 for never."""
     persistent: bool = True
-    """If false, the entry is dropped on restart."""
+    """Whether the entry survives a restart."""
     body: bytes | None = None
-    """The message if it is embedded, or None if it is in the message store."""
+    """The message body if it is stored in the queue index itself, or None if it is in the message store."""
     deliveries: int = 0
     """Number of deliveries to consumers so far."""
 
 
 class MarkCopy(NamedTuple):
-    """A mark in the journal of another priority level than its own; see `shared_marks`."""
+    """A copy of a queue's named counter (mark) in the journal of a priority level above 0; see `shared_marks`."""
 
     generation: int
     name: bytes
@@ -80,7 +92,10 @@ class MarkCopy(NamedTuple):
 
 
 def embeds(size: int, queues: int) -> bool:
-    """Return whether a message of this size, routed to this many queues, is embedded in the queue index."""
+    """Return whether a message's body is stored in the queue index instead of the shared message store.
+
+    That is so for a small message that is routed to only one queue.
+    """
     return queues == 1 and size < EMBED_BELOW
 
 
@@ -113,7 +128,10 @@ def _flags(bodies: Sequence[bytes | None] | None, persistent: bool) -> Iterable[
 
 
 def interleave_bodies(heads: list[bytes], bodies: Sequence[bytes | None] | None) -> list[bytes]:
-    """Interleave record heads with their embedded messages, in write order."""
+    """Return the buffers to write for a batch of messages: each record header, followed by its body.
+
+    Only the bodies that are stored in the queue index are included.
+    """
     if not bodies:
         return heads
     buffers: list[bytes] = [b""] * (2 * len(heads))
@@ -136,7 +154,10 @@ def encode_deliver(codec: Codec, seqs: range, deliveries: int) -> bytes:
 
 
 def decode_deliver(first: int, payload: bytes) -> tuple[range, int]:
-    """Decode the body of a deliver record into sequence numbers and a delivery count."""
+    """Decode an index record that sets the delivery count of consecutive messages.
+
+    Return their sequence numbers, which start at `first`, and the count.
+    """
     count, deliveries = _DELIVER.unpack(payload)
     return range(first, first + count), deliveries
 
@@ -154,12 +175,15 @@ def decode_acknowledge(first: int, payload: bytes) -> range:
 
 
 def encode_mark(codec: Codec, name: bytes, value: int) -> bytes:
-    """Encode a mark record."""
+    """Encode a record that sets a named counter (mark)."""
     return codec.head(_NO_ID, (name,), len(name), value, MARK) + name
 
 
 def encode_copy(codec: Codec, copy: MarkCopy) -> bytes:
-    """Encode a copy record."""
+    """Encode a journal record that holds a copy of one of a queue's named counters.
+
+    The counters belong to priority level 0. Other levels write such copies so that level 0 need not be synced too.
+    """
     return codec.head(copy.generation.to_bytes(len(_NO_ID)), (copy.name,), len(copy.name), copy.value, COPY) + copy.name
 
 
@@ -169,7 +193,10 @@ def encode_empty(codec: Codec, kind: int, stamp: int = 0) -> bytes:
 
 
 def encode_horizon(codec: Codec, next_seq: int, segment_bytes: int = 0) -> bytes:
-    """Encode a horizon record, which preserves `next_seq` even after all entries have been deleted."""
+    """Encode a journal record that stores the queue's next sequence number (a horizon record).
+
+    It preserves that number even after all messages have been deleted.
+    """
     return codec.head(segment_bytes.to_bytes(len(_NO_ID)), (), 0, next_seq, HORIZON)
 
 

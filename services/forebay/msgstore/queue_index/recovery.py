@@ -1,4 +1,7 @@
-"""Queue index recovery: replay the journals, and the segment files without a summary, in the order of their writing."""
+"""Recovers a queue index by replaying its segment files and journals in the order in which they were written.
+
+A segment file is not read if the index saved a valid summary of it when it was closed.
+"""
 
 from array import array
 from collections.abc import Iterable, Iterator, Sequence
@@ -40,23 +43,29 @@ from forebay.runtime.python_gc import collection_paused
 
 
 class IndexRecovery:
-    """Rebuilds the segment table and the marks from the files."""
+    """Rebuilds a queue index's segment table and named counters (marks) from its files."""
 
     def __init__(self, files: IndexDirectory, table: SegmentTable, marks: QueueMarks) -> None:
         self._files = files
         self._table = table
         self._marks = marks
         self.generation = 0
-        """See `shared_marks`; 0 if this index is not the home of shared marks."""
+        """Version number of the named counters (marks) that a queue's priority levels share.
+
+        It is 0 if this index does not store them.
+        """
         self.copies: dict[bytes, MarkCopy] = {}
-        """The last copy of each mark that this index carries for another."""
+        """The latest copy of each named counter (mark) that this index's journal stores for priority level 0."""
         self.saved_section = 0
         self._horizon = 0
         self._segment_bytes = 0
         self._replayed_changes = False
 
     def run(self, report: RecoveryReport) -> list[int]:
-        """Replay all files, and return the journal numbers in ascending order."""
+        """Rebuild the queue index from its segment and journal files.
+
+        Return the file numbers of the journals in ascending order.
+        """
         with collection_paused():
             return self._read(report)
 
@@ -82,7 +91,10 @@ class IndexRecovery:
         return only_segments or self._files.segment_bytes < self._segment_bytes
 
     def checkpointed(self, report: RecoveryReport) -> bool:
-        """Return whether the files are intact and exactly as a checkpoint would leave them."""
+        """Return whether the recovered index needs no checkpoint.
+
+        That is so if its files are intact, and the segment files already include all changes.
+        """
         journals = sum(file.kind is Kind.JOURNAL for file in self._files.found)
         intact = not (report.damaged or report.torn or self.incomplete())
         current = self._files.segment_bytes == self._segment_bytes
@@ -114,7 +126,10 @@ class IndexRecovery:
                 self._replay_other(run[0], scanner.body(run[0]), saved=True)
 
     def _restore(self, scanner: Scanner, run: Sequence[ScannedRecord]) -> None:
-        """Restore consecutive messages of one segment. Works on columns, because there may be millions."""
+        """Load a series of consecutive messages from a segment file into memory.
+
+        They are processed as whole arrays, because a queue may have millions.
+        """
         flags, sizes, expiries = zip(*scanner.starts(run, PUBLISH_HEAD), strict=True)
         first = run[0].stamp
         segment = self._table.segment(segment_number(first))
@@ -127,7 +142,7 @@ class IndexRecovery:
 
     # Journals
     def _replay_journal(self, blocks: Iterable[tuple[Scanner, Sequence[ScannedRecord]]]) -> None:
-        """Replay a journal, publishing adjacent entries as one batch."""
+        """Apply the records of a journal file to the in-memory index. Adjacent messages are added as one batch."""
         gathered: list[QueueEntry] = []
         for scanner, block in blocks:
             for found in block:
@@ -177,12 +192,19 @@ class IndexRecovery:
 
 
 def _implies_earlier_stored(found: ScannedRecord, body: bytes) -> bool:
-    """Return whether a record implies that the earlier ones were stored. Behind a hole, that would hide their loss."""
+    """Return whether this kind of journal record asserts that all earlier records are on disk.
+
+    For example, a publisher's sequence number asserts that its earlier messages are stored. If a power loss has left a
+    hole before such a record, replaying the record would hide the loss.
+    """
     return found.kind in (COPY, GENERATION, BOUNDARY, LOGGED) or (found.kind == MARK and not body.startswith(PINNED))
 
 
 def _record_runs(block: Sequence[ScannedRecord]) -> Iterator[Sequence[ScannedRecord]]:
-    """Group publish records that are consecutive within one segment. Yield any other record alone."""
+    """Split scanned records into groups that recovery can load at once.
+
+    A group has the records of consecutive messages in one segment. A record of any other kind forms a group of its own.
+    """
     start, following = 0, -1
     for at, found in enumerate(block):
         seq = found.stamp

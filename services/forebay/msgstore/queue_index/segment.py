@@ -25,10 +25,13 @@ ENTRIES = 16384
 """Sequence numbers per segment."""
 
 UNPACKED_SEGMENTS = 32
-"""Segments of a queue from which further ones are compressed. Shorter backlogs are spared the CPU time."""
+"""A queue with more segments than this compresses the in-memory state of its full segments.
+
+For a shorter backlog, the memory saved is not worth the CPU time.
+"""
 
 MAX_DELIVERIES = 0xFFFF
-"""Delivery counts saturate at this value."""
+"""The highest delivery count that is stored. Further deliveries do not raise it."""
 
 ENTRY_BYTES = HEAD_SIZE + PUBLISH_HEAD.size
 """Size of a publish record without an embedded body."""
@@ -45,7 +48,10 @@ _NO_LENGTH, _NO_SIZE, _NOT_TRANSIENT = _NO_DELIVERIES, _NO_OFFSET, _NO_STATE
 
 
 def body_lengths(lengths: Sequence[int]) -> "array[int]":
-    """Pack the sizes of embedded bodies. They only serve to account for space, so they may saturate."""
+    """Return the sizes of the message bodies stored in the queue index as an array of 16-bit integers.
+
+    A larger size is capped, which is harmless because the sizes are only used to account for space.
+    """
     try:
         return array("H", lengths)
     except OverflowError:
@@ -53,19 +59,19 @@ def body_lengths(lengths: Sequence[int]) -> "array[int]":
 
 
 class JournaledBatch(NamedTuple):
-    """A batch of entries together with their encoded journal records. Create it with `of`."""
+    """Consecutive messages of a queue, together with their encoded journal records. Create it with `of`."""
 
     batch: EntryBatch
     heads: list[bytes]
-    """The records, without their embedded messages."""
+    """The encoded journal record of each message, without the message body."""
     lengths: "array[int] | None"
-    """The sizes of the embedded messages."""
+    """The size of each message body that is stored in the queue index, and 0 for the other messages."""
     size: int
-    """Bytes used in the journal, and in memory until the next checkpoint."""
+    """Bytes that these messages take in the journal. They also stay in memory until the next checkpoint."""
 
     @classmethod
     def of(cls, batch: EntryBatch, heads: list[bytes]) -> "JournaledBatch":
-        """Combine entries and their records."""
+        """Create a batch from queue entries and `heads`, their journal records without the message bodies."""
         if not batch.bodies:
             return cls(batch, heads, None, len(heads) * ENTRY_BYTES)
         lengths = [len(body) if body else 0 for body in batch.bodies]
@@ -78,7 +84,10 @@ class JournaledBatch(NamedTuple):
 
 
 class Totals:
-    """Sums over the segments of one index, so that a commit need not visit each."""
+    """Running totals of message counts and sizes over all segments of one queue index.
+
+    They spare each commit from adding up the segments.
+    """
 
     __slots__ = ("live", "live_bytes", "message_bytes", "shrunk", "unsaved_bytes", "unsaved_overhead")
 
@@ -87,19 +96,25 @@ class Totals:
         self.live_bytes = 0
         self.message_bytes = 0
         self.unsaved_bytes = 0
-        """Bytes of the entries that are only in the journal."""
+        """Bytes of the messages that are in the journal, but not yet in a segment file."""
         self.unsaved_overhead = 0
         self.shrunk: dict[int, Segment] = {}
-        """Segments with acknowledgements since the last checkpoint, the most recent last."""
+        """The segments in which messages were acknowledged since the last checkpoint, by segment number.
+
+        The most recently changed segment is last.
+        """
 
     def count_unsaved(self, journaled: JournaledBatch, sign: int) -> None:
-        """Add a batch that is held in memory, or subtract it."""
+        """Add a batch to the totals of entries that await a checkpoint, or subtract it if `sign` is -1."""
         self.unsaved_bytes += sign * journaled.size
         self.unsaved_overhead += sign * (BATCH_OVERHEAD + ENTRY_OVERHEAD * len(journaled.heads))
 
 
 class UnsavedChanges:
-    """Changes to a segment since its file was last written. They may refer to entries acknowledged since."""
+    """The publishes, deliveries and acknowledgements that are not in a segment's file yet.
+
+    Some may refer to messages that have been acknowledged meanwhile.
+    """
 
     __slots__ = ("acknowledged", "delivered", "published")
 
@@ -112,7 +127,7 @@ class UnsavedChanges:
         return bool(self.published or self.delivered or self.acknowledged)
 
     def after(self, before: "UnsavedChanges") -> "UnsavedChanges":
-        """Append these changes to `before`, and return it."""
+        """Append this object's changes to the older changes in `before`, and return `before`."""
         before.published += self.published
         before.delivered += self.delivered
         before.acknowledged += self.acknowledged
@@ -127,11 +142,17 @@ class SegmentRecords(NamedTuple):
     number: int
     size: int
     positions: list[tuple[int, list[int]]]
-    """For each run of entries: its first sequence number and the records' offsets within `buffers`."""
+    """Where each message's record starts in `buffers`, grouped by series of consecutive messages.
+
+    Each item has the first sequence number of a series, and the byte offsets of its records.
+    """
 
 
 class Segment:
-    """The state of one segment. Every change is idempotent, as recovery requires. Not thread-safe."""
+    """The in-memory state of one segment of a queue: a fixed range of sequence numbers that share a file.
+
+    Repeating a change has no effect, so recovery can safely replay it. Not thread-safe.
+    """
 
     __slots__ = (
         "_deliveries",
@@ -158,21 +179,24 @@ class Segment:
     def __init__(self, number: int, totals: Totals) -> None:
         self.number = number
         self.live = 0
-        """The number of held entries."""
+        """Number of unacknowledged messages in this segment."""
         self.live_bytes = 0
-        """The size of their publish records."""
+        """Total size of the publish records of the unacknowledged entries."""
         self.message_bytes = 0
-        """The size of their messages, whether embedded or not."""
+        """Total size in bytes of the segment's unacknowledged messages, wherever their bodies are stored."""
         self.has_file = False
         self.packed = False
         self.damaged = False
-        """Its file has unreadable entries, which a compaction would silently drop."""
+        """Whether the segment's file has unreadable entries, which a compaction would silently drop."""
         self.flawed = False
-        """Damage was found in its file. It gets no summary, so that each start reports the damage again."""
+        """Whether damage was found in the segment's file.
+
+        Such a segment is left out of the summary file, so that each start scans it and reports the damage again.
+        """
         self.unverified = False
-        """It was resumed from a summary, and its file has not been scanned since."""
+        """Whether the segment was loaded from a summary, and its file has not been scanned since."""
         self.stored = False
-        """Whether any entry's body is in the message store."""
+        """Whether any message of this segment, even an acknowledged one, has had its body in the message store."""
         self.unsaved = UnsavedChanges()
         """Changes that are not in the segment file yet."""
         self._state = Column(_NO_STATE)
@@ -180,14 +204,17 @@ class Segment:
         self._lengths = Column(_NO_LENGTH)
         self._totals = totals
         self._sizes: Column[array[int]] | None = None
-        """None while the size of each message is the length of its embedded body."""
+        """The size of each message in bytes.
+
+        None while every size equals the length of the body that is stored in the index, which `_lengths` already has.
+        """
         self._transient: Column[bytearray] | None = None
         self._deliveries: Column[array[int]] | None = None
         self._expiries: Expiries | None = None
 
     # Changes
     def publish(self, journaled: JournaledBatch) -> None:
-        """Add entries, skipping those that are already known."""
+        """Add a batch of messages to the segment, skipping sequence numbers that it already has."""
         batch = journaled.batch
         state = self._state.read(batch.seqs)
         if state.count(_NONE) < len(state):
@@ -231,7 +258,10 @@ class Segment:
             _extend(self.unsaved.delivered, seqs)
 
     def acknowledge(self, seqs: range, *, saved: bool = False) -> None:
-        """Acknowledge a range. `saved` means that the segment file already has the change."""
+        """Mark the messages with the sequence numbers `seqs` as acknowledged.
+
+        Set `saved` if the segment's file already records this, so that it is not written again.
+        """
         if self.packed:
             self.packed = False
             self._state.unpack()
@@ -253,7 +283,7 @@ class Segment:
             self._forget()
 
     def release(self, seqs: range) -> None:
-        """Make the acknowledged numbers of a range available for publishing again."""
+        """Mark the acknowledged sequence numbers in `seqs` as unused, so that they can be published again."""
         state, base, start, stop = self._state.locate(seqs)
         while (start := state.find(_ACKNOWLEDGED, start, stop)) >= 0:
             state[start] = _NONE
@@ -262,7 +292,10 @@ class Segment:
                 self._expiries.set(base + start, array("Q", [0]))
 
     def pack(self) -> None:
-        """Compress the state of a segment whose entries are all held, until the first is acknowledged."""
+        """Compress a segment's in-memory state to save memory.
+
+        The segment must have no acknowledged entries, and is decompressed when its first entry is acknowledged.
+        """
         self.packed = True
         for part in (self._state, self._offsets, self._lengths, self._sizes, self._expiries):
             if part is not None:
@@ -270,7 +303,7 @@ class Segment:
 
     # Summaries
     def summarize(self, file_size: int) -> SegmentSummary | None:
-        """Return the state, or None unless the file includes all changes and is believed to be intact."""
+        """Return the segment's summary, or None unless its file has all changes and is believed to be intact."""
         if not self.live or self.unsaved or self.damaged or self.flawed:
             return None
         try:
@@ -291,7 +324,10 @@ class Segment:
         )
 
     def resume(self, summary: SegmentSummary) -> None:
-        """Fill a new segment from a summary instead of its file, and drop the transient entries."""
+        """Load an empty segment from the summary that was saved when the index closed.
+
+        The segment's file is not read. Non-persistent messages are dropped.
+        """
         columns = summary.columns
         self._count(summary.live, summary.body_bytes, summary.message_bytes)
         self.stored = summary.stored
@@ -318,23 +354,23 @@ class Segment:
 
     # Queries
     def has_acknowledged(self, seqs: range) -> bool:
-        """Return whether any of these numbers is recorded as acknowledged."""
+        """Return whether any of these sequence numbers is recorded as acknowledged."""
         state, _, start, stop = self._state.locate(seqs)
         return state.find(_ACKNOWLEDGED, start, stop) >= 0
 
     def holds(self, seqs: range) -> int:
-        """Return the number of held entries in a range."""
+        """Return the number of unacknowledged entries in a range."""
         state, _, start, stop = self._state.locate(seqs)
         return state.count(_PUBLISHED, start, stop)
 
     def holding(self, seqs: range) -> list[range]:
-        """Return the held sequence numbers in a range."""
+        """Return the sequence numbers in `seqs` whose messages are still unacknowledged, as ranges."""
         state, base, start, stop = self._state.locate(seqs)
         first = base + start
         return [range(first + match.start(), first + match.end()) for match in _HELD.finditer(state[start:stop])]
 
     def persistent_ranges(self, seqs: range) -> list[range]:
-        """Like `holding`, without the transient entries."""
+        """Return the sequence numbers of the unacknowledged persistent entries in a range."""
         if self._transient is None:
             return [seqs] if self.live == ENTRIES else self.holding(seqs)
         return [
@@ -344,17 +380,20 @@ class Segment:
         ]
 
     def size_of(self, seqs: range) -> int:
-        """Return the total size of the held messages in a range."""
+        """Return the total size of the unacknowledged messages in a range."""
         return sum((self._sizes or self._lengths).read(seqs))
 
     def saved(self, seqs: range) -> Iterator[tuple[int, int]]:
-        """Yield (sequence number, file offset) for each held entry in a range that is in the segment file."""
+        """Yield the sequence number and file offset of each unacknowledged message in `seqs`.
+
+        Messages that are not in the segment's file yet are skipped.
+        """
         for part in self.holding(seqs):
             offsets = self._offsets.read(part)
             yield from ((seq, offset) for seq, offset in zip(part, offsets, strict=True) if offset)
 
     def journaled(self, seqs: range) -> Iterator[EntryBatch]:
-        """Yield the held entries in a range that are only in the journal."""
+        """Yield the unacknowledged messages in `seqs` that no checkpoint has written to the segment's file."""
         for batch, *_ in self.unsaved.published:
             start, stop = max(batch.first, seqs.start), min(batch.first + len(batch.ids), seqs.stop)
             if start < stop:
@@ -362,7 +401,7 @@ class Segment:
                     yield batch.part(part.start - batch.first, part.stop - batch.first)
 
     def journaled_bytes(self) -> int:
-        """Return about the size of the held entries that are only in the journal."""
+        """Estimate the bytes of the unacknowledged messages that are not in the segment's file yet."""
         if not (published := self.unsaved.published):
             return 0
         seqs = range(published[0].batch.first, max(published[0].batch.seqs.stop, published[-1].batch.seqs.stop))
@@ -376,7 +415,10 @@ class Segment:
         return part if any(part) else None
 
     def delivery_counts(self, seqs: range) -> Iterator[tuple[range, int]]:
-        """Yield the held numbers of a range, grouped by how often they were delivered."""
+        """Yield the delivery counts of the unacknowledged messages in `seqs`.
+
+        Each item has a range of sequence numbers and the count that those messages share.
+        """
         for held in self.holding(seqs):
             if (counts := self.deliveries(held)) is None:
                 yield held, 0
@@ -388,33 +430,36 @@ class Segment:
                 first = stop
 
     def next_expiry(self, seqs: range) -> int:
-        """Return a lower bound on the earliest expiry of the held entries in a range, or 0 if none expires."""
+        """Return a lower bound on the earliest expiry of the unacknowledged entries in a range, or 0 for none."""
         return 0 if self._expiries is None else self._expiries.next_expiry(seqs)
 
     def take_expired(self, seqs: range, now: int) -> list[int]:
-        """Return the held sequence numbers in a range that have expired. Each is returned only once."""
+        """Return the expired, unacknowledged sequence numbers in a range. Each is returned only once."""
         return [] if self._expiries is None else self._expiries.take(seqs, now)
 
     def set_expiries(self, first: int, expiries: "array[int]") -> None:
-        """Set the expiry times of consecutive entries."""
+        """Set the expiry times of consecutive messages, starting at the sequence number `first`."""
         if self._expiries is None:
             self._expiries = Expiries(self._state)
         self._expiries.set(first, expiries)
 
     def highest(self) -> int:
-        """Return the highest published sequence number, even if it is acknowledged, or -1."""
+        """Return the segment's highest sequence number, counting acknowledged messages, or -1 if it has none."""
         state, base, _, _ = self._state.locate(segment_seqs(self.number))
         slot = max(state.rfind(_PUBLISHED), state.rfind(_ACKNOWLEDGED))
         return base + slot if slot >= 0 else -1
 
     def lowest(self) -> int:
-        """Return the lowest held sequence number. The segment must not be empty."""
+        """Return the lowest unacknowledged sequence number. The segment must not be empty."""
         state, base, _, _ = self._state.locate(segment_seqs(self.number))
         return base + state.index(_PUBLISHED)
 
     # Saving
     def begin_saving(self, stop: int) -> UnsavedChanges:
-        """Remove and return the unsaved changes, except the entries from sequence number `stop` on."""
+        """Remove and return the segment's unsaved changes, for a checkpoint to write.
+
+        Messages with a sequence number of `stop` or higher stay for a later checkpoint.
+        """
         saving, self.unsaved = self.unsaved, UnsavedChanges()
         published, saving.published = saving.published, deque()
         for journaled in published:
@@ -428,7 +473,10 @@ class Segment:
         return saving
 
     def records(self, saving: UnsavedChanges, codec: Codec) -> SegmentRecords:
-        """Encode the changes that still matter for the segment file."""
+        """Encode the changes in `saving` as records to append to the segment's file.
+
+        Messages that have been acknowledged meanwhile are left out.
+        """
         buffers: list[bytes] = []
         positions: list[tuple[int, list[int]]] = []
         at = count = 0
@@ -447,13 +495,19 @@ class Segment:
         return SegmentRecords(buffers + more, count + len(more), at + sum(map(len, more)), positions)
 
     def saved_at(self, offset: int, records: SegmentRecords, saving: UnsavedChanges) -> None:
-        """Record the entries' file offsets after `records` was written at `offset`, and empty `saving`."""
+        """Remember where each message is on disk, after `records` was appended to the file at `offset`.
+
+        Also free the changes in `saving`, which those records contain.
+        """
         self.drop(saving)
         for first, offsets in records.positions:
             self._offsets.write(first, array("I", [offset + at for at in offsets]))
 
     def relocate(self, seqs: Sequence[int], offsets: Sequence[int]) -> None:
-        """Replace all file offsets, after the file was replaced by one that has only these ascending entries."""
+        """Replace the file offsets of all messages after the segment's file was compacted.
+
+        `seqs` lists the messages of the new file in ascending order, and `offsets` has their offsets.
+        """
         self.flawed = self.unverified = False
         self._offsets = Column(_NO_OFFSET)
         if seqs:
@@ -463,13 +517,13 @@ class Segment:
             self._offsets.write(seqs[0], column)
 
     def drop(self, saving: UnsavedChanges) -> None:
-        """Free changes that need not be written any more."""
+        """Free the memory of changes that a checkpoint has collected, but no longer needs to write."""
         while saving.published:
             self._totals.count_unsaved(saving.published.pop(), -1)
         saving.delivered, saving.acknowledged = [], []
 
     def put_back(self, saving: UnsavedChanges) -> None:
-        """Restore changes whose write failed."""
+        """Return the changes of a failed checkpoint to the segment, so that the next checkpoint writes them."""
         self.unsaved = self.unsaved.after(saving)
         self._forget()
 
@@ -478,7 +532,10 @@ class Segment:
             yield from (encode_deliver(codec, seqs, times) for seqs, times in self.delivery_counts(part))
 
     def _acknowledge_records(self, ranges: list[range], codec: Codec) -> Iterator[bytes]:
-        """Encode acknowledgements, but only for ranges that have entries in the file."""
+        """Encode records that acknowledge the messages in `ranges`.
+
+        A range needs no record if none of its messages was written to the segment's file.
+        """
         for seqs in _merged(ranges):
             if any(self._offsets.read(seqs)):
                 yield from (encode_acknowledge(codec, part) for part in self._not_held(seqs))
@@ -528,7 +585,7 @@ class Segment:
                 self.publish(journaled.part(position, position + 1))
 
     def _forget(self) -> None:
-        """Free the oldest unsaved batches that are fully acknowledged."""
+        """Free the oldest batches of unsaved messages if all their messages have been acknowledged."""
         published = self.unsaved.published
         while published and not self.holds(published[0].batch.seqs):
             self._totals.count_unsaved(published.popleft(), -1)
@@ -577,16 +634,20 @@ def _merged(ranges: list[range]) -> list[range]:
 
 
 class SegmentSave(NamedTuple):
-    """One segment's share of a checkpoint."""
+    """The changes that a checkpoint saves for one segment."""
 
     segment: Segment
     unsaved: UnsavedChanges
     done: bool
-    """The segment holds no entries, so its file can be deleted."""
+    """Whether the segment has no unacknowledged entries, so that its file can be deleted."""
 
 
 class SegmentTable:
-    """A queue's segments by number. Dispatches each range to the segments that it overlaps. Not thread-safe."""
+    """All segments of one queue index, by segment number.
+
+    Each segment covers a fixed range of sequence numbers, and the table passes each operation to the segments that it
+    affects. Not thread-safe.
+    """
 
     def __init__(self) -> None:
         self._segments: dict[int, Segment] = {}
@@ -611,7 +672,7 @@ class SegmentTable:
         return segment
 
     def known(self, seqs: range) -> list[tuple[Segment, range]]:
-        """Return each existing segment that overlaps a range, with the overlap."""
+        """Return the existing segments that overlap `seqs`, each with its part of those sequence numbers."""
         found = []
         start = seqs.start
         while start < seqs.stop:
@@ -624,40 +685,49 @@ class SegmentTable:
 
     # Changes
     def publish(self, journaled: JournaledBatch) -> None:
-        """Add entries."""
+        """Add a batch of messages to the segments that cover their sequence numbers."""
         first = journaled.batch.first
         for part in split_by_segment(journaled.batch.seqs):
             self.segment(segment_number(part.start)).publish(journaled.part(part.start - first, part.stop - first))
 
     def deliver(self, seqs: range, times: int, *, saved: bool = False) -> None:
-        """Set the delivery count of a range. `saved` means that the files already have the change."""
+        """Set the delivery count of the messages in `seqs` to `times`.
+
+        Set `saved` if the segment files already record this, so that it is not written again.
+        """
         for segment, part in self.known(seqs):
             segment.deliver(part, times, saved=saved)
 
     def acknowledge(self, seqs: range, *, saved: bool = False) -> None:
-        """Acknowledge a range. `saved` means that the files already have the change."""
+        """Acknowledge the entries with these sequence numbers.
+
+        Pass `saved` if the segment files already record this, so that no checkpoint writes it again.
+        """
         for segment, part in self.known(seqs):
             segment.acknowledge(part, saved=saved)
 
     # Queries
     def lowest(self) -> int | None:
-        """Return the lowest held sequence number, or None."""
+        """Return the lowest unacknowledged sequence number, or None."""
         return min((segment.lowest() for segment in self._segments.values() if segment.live), default=None)
 
     def highest(self) -> int:
-        """Return the highest known sequence number, even if it is acknowledged, or -1."""
+        """Return the highest sequence number in any segment, counting acknowledged messages, or -1 if none."""
         return max((segment.highest() for segment in self._segments.values()), default=-1)
 
     def holding(self, seqs: range) -> list[range]:
-        """Return the held sequence numbers in a range."""
+        """Return the unacknowledged sequence numbers in a range."""
         return [held for segment, part in self.known(seqs) for held in segment.holding(part)]
 
     def size_of(self, seqs: range) -> int:
-        """Return the total size of the held messages in a range."""
+        """Return the total size of the unacknowledged messages in a range."""
         return sum(segment.size_of(part) for segment, part in self.known(seqs))
 
     def persistent_ranges(self, seqs: range) -> Iterator[list[range]]:
-        """Yield the numbers of the held persistent entries for each segment in a range, which may be very long."""
+        """Yield the sequence numbers in `seqs` of the persistent messages that are still unacknowledged.
+
+        Each list of ranges covers one segment.
+        """
         for number in self.numbers():
             if part := range(max(seqs.start, number * ENTRIES), min(seqs.stop, (number + 1) * ENTRIES)):
                 yield self._segments[number].persistent_ranges(part)
@@ -678,11 +748,14 @@ class SegmentTable:
 
     @property
     def saved(self) -> bool:
-        """Whether a checkpoint would have no segment file to write or delete."""
+        """Whether the segment files are up to date, so that a checkpoint would write or delete none."""
         return all(segment.live and not segment.unsaved for segment in self._segments.values())
 
     def pack_next(self) -> bool:
-        """Compress one more segment of a long backlog, from its end. Return False if there is none."""
+        """Save memory by compressing the in-memory state of one more segment, and return whether there was one.
+
+        This applies only to a queue with a long backlog. The newest full segments are compressed first.
+        """
         if len(self._segments) > UNPACKED_SEGMENTS:
             for segment in reversed(self._segments.values()):
                 if segment.live == ENTRIES and not (segment.packed or segment.unsaved):
@@ -692,13 +765,20 @@ class SegmentTable:
 
     # Saving
     def begin_saving(self, stop: int) -> list[SegmentSave]:
-        """Return each segment's unsaved changes, except the entries from sequence number `stop` on."""
+        """Remove and return the unsaved changes of each segment, for a checkpoint to write.
+
+        Messages with a sequence number of `stop` or higher stay for a later checkpoint.
+        """
         self.totals.shrunk.clear()
         touched = [segment for segment in self._segments.values() if segment.unsaved or not segment.live]
         return [SegmentSave(segment, segment.begin_saving(stop), not segment.live) for segment in touched]
 
     def end_saving(self, work: list[SegmentSave], *, saved: bool) -> None:
-        """Finish a checkpoint: drop empty segments if it succeeded, or restore the changes if it failed."""
+        """Update the segments after a checkpoint has tried to write `work`.
+
+        If it succeeded (`saved`), drop the segments that have no messages left. Otherwise keep the changes for the next
+        checkpoint.
+        """
         for segment, unsaved, done in work:
             if not saved:
                 segment.put_back(unsaved)

@@ -1,10 +1,15 @@
-"""One set of marks for all priority levels of a queue, at no cost for the levels that a commit does not touch.
+"""Lets all priority levels of a queue share one set of named counters (marks).
 
-The marks belong to the index of level 0, the home. A mark must never be durable without the messages that it
-describes, so all other levels with new messages are synced before it is written. The last of them saves the home a
-sync: it carries copies of the marks behind its messages. A copy counts until the home has the mark itself, which the
-home records by starting a new generation. Only indexes with journals of their own write copies: the write-ahead log
-has all levels in one record.
+Each priority level has its own index. The counters belong to the index of level 0, called the home. A commit costs
+nothing for the levels that it does not change.
+
+A counter, such as a publisher's sequence number, must never be durable without the messages that it counts. So all
+other levels with new messages are synced before the counter is written. To avoid an extra sync of the home, the last of
+these levels appends copies of the counters to its own journal, after its messages.
+
+Each copy is labeled with a generation number. When the home has written the counters itself, it increases that number,
+which makes the copies obsolete. Indexes that use the shared write-ahead log need no copies, because one log record
+covers all levels.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -17,23 +22,40 @@ from forebay.msgstore.queue_index.marks import PINNED
 from forebay.msgstore.queue_index.records import MarkCopy
 
 MAX_CARRIED = 1024
-"""Marks that only other levels have on disk. Beyond it the home writes them."""
+"""Maximum number of a queue's named counters that priority level 0 may leave to other levels to store.
+
+Other levels write copies of the counters to their own journals, which saves a sync of level 0. Beyond this limit, level
+0 writes the counters itself.
+"""
 
 
 class SharedMarks:
-    """Orders the writes of a queue's levels. Create it with `share_marks`."""
+    """Keeps one set of named counters (marks) for all priority levels of a queue.
+
+    Each level has its own index. This class orders their writes, so that a counter never becomes durable before the
+    messages that it counts. Create it with `share_marks`.
+    """
 
     def __init__(self, home: QueueIndex) -> None:
         self.home = home
         self.carried: dict[bytes, int] = {}
-        """Marks that the home's files lack, in the order in which they were set."""
+        """The queue's named counters that level 0 has not written yet, in the order in which they were set.
+
+        They are on disk only as copies in the journals of higher priority levels.
+        """
         self.unsynced: dict[QueueIndex, None] = {}
-        """The other levels whose entries may not be durable. A level adds and removes itself under its own lock."""
+        """The indexes of the priority levels above 0 that may have messages not yet synced to disk.
+
+        Each index adds and removes itself while it holds its own lock.
+        """
         self._lock = RLock()
         """Guards the order in which the priority levels are written."""
 
     def add(self, levels: Sequence[QueueIndex]) -> None:
-        """Include levels, the home first, and recover the marks that they carry."""
+        """Make the indexes in `levels` share the queue's named counters.
+
+        Level 0 must come first. Counter values that were saved in the journals of the other levels are restored.
+        """
         with self._lock:
             copies = sorted(copy for level in levels for copy in level.join(self))
             marks = [(name, value) for generation, name, value in copies if generation >= self.home.generation]
@@ -41,12 +63,18 @@ class SharedMarks:
             self._carry(marks)
 
     def take(self) -> None:
-        """Include the entries that precede the home's marks in its next write."""
+        """Select the unwritten changes of the priority levels above 0 for the next commit.
+
+        They must be written together with the queue's named counters, which may count their messages.
+        """
         for level in list(self.unsynced):
             level.take()
 
     def write(self, index: QueueIndex, taken: JournalPosition, *, sync: bool) -> None:
-        """Write the marks that the home has taken, and a level's changes."""
+        """Write the changes of `index`, one priority level of the queue, up to the journal position `taken`.
+
+        Pending updates of the queue's named counters are written first.
+        """
         with self._lock:
             if taken.upto and not isinstance(taken, Removals):
                 self._write_marks(type(taken), sync=sync)
@@ -75,13 +103,20 @@ class SharedMarks:
         self._carry(marks)
 
     def _carry(self, marks: Sequence[tuple[bytes, int]]) -> None:
-        """Note marks that only another level has on disk."""
+        """Remember that these named counters are on disk only as copies in a higher priority level's journal.
+
+        Level 0, which owns the counters, has yet to write them.
+        """
         for name, value in marks:
             self.carried[name] = max(value, self.carried.pop(name, 0))
 
     @contextmanager
     def checkpointing(self, index: QueueIndex, *, everything: bool) -> Iterator[None]:
-        """Enclose a checkpoint, which makes all marks of the home durable, or drops the copies of another level."""
+        """Prepare a queue's other priority levels for a checkpoint of `index`, which the `with` block runs.
+
+        A checkpoint of level 0 makes the queue's named counters durable, so the other levels are synced first. A
+        checkpoint of another level discards its copies of those counters, so level 0 writes the counters first.
+        """
         with self._lock:
             if index is self.home or self.carried:
                 for level in list(self.unsynced):
@@ -93,7 +128,9 @@ class SharedMarks:
 
 
 def share_marks(levels: Sequence[QueueIndex]) -> None:
-    """Make the indexes of a queue's levels, priority 0 first, share their marks. It can be repeated.
+    """Make the indexes of a queue's priority levels, 0 first, share their named counters (marks).
+
+    Calling it again is safe.
 
     Blocks, and raises like `QueueIndex.checkpoint`.
     """
@@ -107,14 +144,21 @@ def share_marks(levels: Sequence[QueueIndex]) -> None:
 
 
 def common_marks(levels: Sequence[Mapping[bytes, int]]) -> dict[bytes, int]:
-    """Merge the marks of levels that each store all. A crash can separate their writes, so the lowest value counts."""
+    """Merge the named counters of a queue whose priority levels each store their own copy of all counters.
+
+    The copies can differ after a crash between the writes of two levels, so the lowest value is used.
+    """
     pinned = {name: value for marks in levels for name, value in marks.items() if name.startswith(PINNED)}
     common = [name for name in levels[0] if all(name in marks for marks in levels)]
     return {name: min(marks[name] for marks in levels) for name in common} | pinned
 
 
 def _convert(levels: Sequence[QueueIndex]) -> None:
-    """Convert a queue that is new, or that an earlier release has stored with every mark in every level."""
+    """Switch a queue to storing its named counters only in the index of priority level 0.
+
+    This is done for a new queue. It is also done for a queue from an earlier release, which stored every counter in
+    every level.
+    """
     if (merged := common_marks([level.marks() for level in levels])) != levels[0].marks():
         levels[0].replace_marks(merged)
     levels[0].begin_generations()

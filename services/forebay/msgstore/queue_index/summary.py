@@ -1,14 +1,19 @@
-"""The summary that an index leaves when it is closed, which saves the next start from reading its segment files.
+"""The format of the summary file that a queue index writes when it is closed.
 
-`index.summary` uses the framing in `record`, with one record for each segment whose file includes all its changes.
-The stamp is the segment's number, and the ID is the number 8 and the size 8 of the last journal. The body is:
+With the summary, the next start does not have to read the index's segment files.
 
-    file size 8 | held entries 4 | their embedded bytes 8 | their message bytes 8 | any body not embedded 1 | blocks 2
+`index.summary` has one record for each segment whose file includes all its changes. The records have the header that
+`msgstore.record` defines. Its stamp field is the segment's number. Its ID field holds the number and the size of the
+last journal, 8 bytes each. The body is as follows, with sizes in bytes:
+
+    file size 8 | unacknowledged entries 4 | bytes of their bodies in the index 8 | bytes of all their bodies 8 |
+        whether any body is in the message store 1 | number of blocks 2
     for each block of 1,024 sequence numbers with an expiry: its number 8 | a lower bound on its expiries 8
     for each column of `SegmentSummary`: first sequence number 8 | length 4 | the values, compressed as in `column`
 
-A summary is only a shortcut: a segment without a valid record is scanned. Releases that do not know the file leave it
-in place, but whatever they change also changes the journal or the segment's size, which invalidates the record.
+A segment without a valid record is scanned as usual. An older release that does not know the file leaves it in place,
+so it can become stale. That is detected, because any change to the index also changes the journal or the size of the
+segment file, and the record then no longer matches.
 """
 
 from collections.abc import Iterable, Iterator
@@ -26,10 +31,10 @@ from forebay.util.library_log import LibraryLogger
 NAME = "index.summary"
 MAGIC = b"FOREBAYU"
 SEGMENT = 1
-"""The kind of a record."""
+"""The record kind of a segment's summary."""
 
 MIN_SUMMARIZED_BYTES = 8192
-"""Segment files of a smaller total size are scanned as quickly as a summary is written and read."""
+"""Total size of the segment files below which no summary is written, because scanning them is as quick."""
 
 _JOURNAL = Struct(">QQ")
 _TOTALS = Struct(">QIQQ?H")
@@ -40,22 +45,25 @@ log = LibraryLogger(__name__)
 
 
 class SummaryColumns(NamedTuple):
-    """The values of a segment's entries, in the order in which they are stored."""
+    """The per-message data of one segment in the summary file, as one compressed array per field.
+
+    The fields are in the order in which the file stores them.
+    """
 
     state: PackedColumn
-    """1 for a held entry, and 2 for an acknowledged one."""
+    """The state of each message in the segment: 1 if it is unacknowledged, and 2 if it is acknowledged."""
     offsets: PackedColumn
     lengths: PackedColumn
-    """The sizes of the embedded bodies."""
+    """The size of each message body that is stored in the queue index itself."""
     sizes: PackedColumn
-    """The sizes of the messages; empty if they equal `lengths`."""
+    """The size of each message, wherever its body is stored. Empty if all sizes equal those in `lengths`."""
     transient: PackedColumn
     deliveries: PackedColumn
     expiries: PackedColumn
 
 
 class SegmentSummary(NamedTuple):
-    """All that recovery would learn from a segment's file."""
+    """One segment's state, saved when the queue index closes so that the next start need not read its file."""
 
     number: int
     file_size: int
@@ -68,7 +76,10 @@ class SegmentSummary(NamedTuple):
 
 
 def save(files: IndexDirectory, summaries: Iterable[SegmentSummary]) -> int:
-    """Write the summary of a closed index, and return its size. It needs no sync, and a failure only costs a scan."""
+    """Write the summary file of a closed queue index, and return its size in bytes.
+
+    The file is not synced. If it is lost or cannot be written, the next start scans the segment files instead.
+    """
     name = f"{files.directory}/{NAME}"
     try:
         journal = _journal_id(files)
@@ -86,7 +97,10 @@ def save(files: IndexDirectory, summaries: Iterable[SegmentSummary]) -> int:
 
 
 def take(files: IndexDirectory) -> dict[int, SegmentSummary]:
-    """Return the summaries that match the files, by segment, and delete the file. Call it before any file changes."""
+    """Load the summary file of a queue index, and delete it.
+
+    Return the summaries that still match the index files, by segment number. Call it before any index file is changed.
+    """
     name = f"{files.directory}/{NAME}"
     if not files.disk.exists(name):
         return {}
@@ -115,7 +129,10 @@ def _load(files: IndexDirectory, name: str) -> Iterator[SegmentSummary]:
 
 
 def _journal_id(files: IndexDirectory) -> bytes:
-    """Return the number and size of the last journal. Raises `FileNotFoundError` if there is none."""
+    """Return the file number and size of the index's newest journal, packed into bytes.
+
+    Raises `FileNotFoundError` if there is no journal.
+    """
     suffix = f".{Kind.JOURNAL.value}"
     stems = [name.removesuffix(suffix) for name in files.disk.names(files.directory) if name.endswith(suffix)]
     number = max(map(int, filter(str.isdecimal, stems)), default=0)

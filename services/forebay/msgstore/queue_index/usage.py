@@ -7,47 +7,62 @@ from typing import NamedTuple
 from forebay.msgstore.queue_index.checkpoint_group import CheckpointGroup
 
 MIN_GARBAGE_BYTES = 4096
-"""Less garbage than one block is not worth a checkpoint."""
+"""Minimum garbage in an index for a checkpoint to be worthwhile: one disk block."""
 IDLE_GARBAGE_BYTES = 256 << 10
-"""Garbage at which an index is checkpointed once it is idle."""
+"""Bytes of obsolete records at which an idle queue index is checkpointed to free that disk space."""
 GARBAGE_BUDGET_BYTES = 64 << 20
-"""Garbage of all indexes above which busy ones are checkpointed too, unless there is even more live data."""
+"""Total bytes of obsolete records in all queue indexes above which even busy indexes are checkpointed.
+
+If the indexes hold more live data than this, the size of the live data is the threshold instead.
+"""
 IDLE_ROUNDS = 3
-"""Calls of `due` without a write after which an index is idle."""
+"""A queue index counts as idle after this many periodic calls of `IndexUsage.due` without a write."""
 MEMORY_BUDGET_BYTES = 32 << 20
 
 Reclaim = Callable[[CheckpointGroup | None], None]
 
 
 class Usage(NamedTuple):
-    """The resources that one index or all use, in bytes."""
+    """The disk space and memory that one queue index uses, or all of them together, in bytes."""
 
     size: int = 0
-    """All files."""
+    """Total size of the index files."""
     garbage: int = 0
-    """Records that are no longer needed."""
+    """Size of the records that are no longer needed."""
     memory: int = 0
-    """Entries that stay in memory until the next checkpoint."""
+    """Size of the entries that stay in memory until the next checkpoint."""
 
 
 class IndexUsage:
-    """Running totals, which each index updates when it writes. A closed index still counts. Thread-safe."""
+    """The total disk space and memory of all queue indexes, used to choose which ones to checkpoint.
+
+    Each index updates its share when it writes, and a closed index still counts. Thread-safe.
+    """
 
     def __init__(self) -> None:
         self.total = Usage()
         self.memory_budget = MEMORY_BUDGET_BYTES
-        """Memory for the entries that all indexes together have not checkpointed yet."""
+        """Limit in bytes on the messages that all queue indexes keep in memory until their next checkpoint."""
         self._lock = Lock()
         self._by_directory: dict[str, Usage] = {}
         self._with_garbage: dict[str, Reclaim] = {}
-        """Open indexes with garbage, except those that were skipped."""
+        """The checkpoint function of each open index that has obsolete records to free, by directory.
+
+        Indexes that were passed to `skip` are left out.
+        """
         self._with_memory: dict[str, Reclaim] = {}
         self._written: dict[str, int] = {}
-        """The round of the last write of those that have `IDLE_GARBAGE_BYTES`."""
+        """When each index was last written to, as a count of `due` calls, by directory.
+
+        It serves to find idle indexes, and lists only those with at least `IDLE_GARBAGE_BYTES` of obsolete records.
+        """
         self._round = 0
 
     def update(self, directory: str, usage: Usage, reclaim: Reclaim | None) -> None:
-        """Record an index's usage. `reclaim` checkpoints it, and is None once it is closed."""
+        """Record the disk and memory usage of the queue index in `directory`.
+
+        `reclaim` is the function that checkpoints the index, or None once it is closed.
+        """
         with self._lock:
             old, total = self._by_directory.pop(directory, None) or Usage(), self.total
             self.total = Usage(
@@ -75,11 +90,17 @@ class IndexUsage:
         self.update(directory, Usage(), None)
 
     def exceeds_share(self, memory: int) -> bool:
-        """Return whether the memory budget is exceeded, and an index that uses this much has its share of it."""
+        """Return whether an index that uses `memory` bytes takes too much of the shared memory budget.
+
+        That is so if the total exceeds the budget, and `memory` is at least half of an equal share.
+        """
         return self.total.memory > self.memory_budget and 2 * memory * len(self._with_memory) >= self.memory_budget
 
     def due(self, *, low_space: bool, limit: int | None = None) -> list[Reclaim]:
-        """Return up to `limit` checkpoints to run now, the most useful first. Call it at regular intervals."""
+        """Choose the queue indexes to checkpoint now, to free disk space or memory.
+
+        Return the checkpoint functions of up to `limit` indexes, the most useful first. Call it at regular intervals.
+        """
         with self._lock:
             self._round += 1
             total, names = self.total, []
@@ -95,7 +116,10 @@ class IndexUsage:
             return list(chosen.values())[:limit]
 
     def skip(self, directory: str) -> None:
-        """Leave an index's garbage alone until its next write, because a checkpoint would gain too little."""
+        """Stop choosing an index for checkpoints that free disk space, until it is next written to.
+
+        Use it when a checkpoint would free too little.
+        """
         with self._lock:
             self._with_garbage.pop(directory, None)
             self._written.pop(directory, None)
@@ -105,7 +129,7 @@ class IndexUsage:
 
 
 def _largest(indexes: dict[str, Reclaim], size: Callable[[str], int], excess: int) -> list[str]:
-    """Return the fewest indexes whose sizes add up to `excess`."""
+    """Return the names of the largest queue indexes, just enough for their sizes to add up to `excess`."""
     chosen: list[str] = []
     for name in sorted(indexes, key=size, reverse=True):
         if excess <= 0:

@@ -1,4 +1,7 @@
-"""Makes up for the scan that a summary has spared a segment at the start, so that damage does not stay unnoticed."""
+"""Checks segment files for damage after a queue index has been opened.
+
+Recovery does not read the files that the summary file describes, so their damage would otherwise stay unnoticed.
+"""
 
 from collections.abc import Collection, Sequence
 from contextlib import closing, suppress
@@ -12,18 +15,25 @@ from forebay.msgstore.scan import UNREADABLE, Damage, Scanner
 
 
 class SegmentVerifier:
-    """Checks every checksum of segment files. The caller holds the disk lock.
+    """Scans a queue index's segment files for damage, by verifying the checksum of every record.
 
-    It discards nothing: the reader counts the lost messages. Methods raise `OSError` if an error may be temporary.
+    It reports damage, but discards no entries. Lost messages are counted later, when the queue tries to read them. The
+    caller must hold the index's disk lock. Methods raise `OSError` for a read error that may be temporary.
     """
 
     def __init__(
         self, files: IndexDirectory, segments: Sequence[Segment], report: RecoveryReport, damage: IndexDamage
     ) -> None:
         self.waiting = [segment for segment in segments if segment.unverified]
-        """`verify_next` begins at the end, because consumers verify the beginning, or make that unnecessary."""
+        """The segments whose files still have to be scanned for damage.
+
+        `verify_next` starts from the end of the list, because consumers read the first segments anyway.
+        """
         self.recovered_flaws = tuple(segment.number for segment in segments if segment.flawed)
-        """The segments in which recovery has found damage. A checkpoint deletes those without a readable entry."""
+        """The numbers of the segments in which recovery has found damage.
+
+        They are remembered here because a checkpoint deletes a segment that has no readable entry left.
+        """
         self._files = files
         self._report = report
         self._damage = damage
@@ -35,7 +45,7 @@ class SegmentVerifier:
         return size
 
     def verify(self, segment: Segment) -> int:
-        """Scan a segment unless that has been done, and return the bytes read."""
+        """Check a segment's file for damage, unless it is already verified. Return the bytes read."""
         if not segment.unverified:
             return 0
         size = self._files.segment_sizes.get(segment.number, 0)
@@ -47,11 +57,14 @@ class SegmentVerifier:
         return size
 
     def locate(self, segment: Segment, offsets: Collection[int]) -> None:
-        """Note the damaged ranges around entries that the reader has reported."""
+        """Find the damaged byte ranges around `offsets` in a segment's file, and mark them as reported.
+
+        A later scan of the file then does not count them again.
+        """
         name = self._files.name(Kind.SEGMENT, segment.number)
         with suppress(OSError):
             damages = self._scan(name, self._files.segment_sizes.get(segment.number, 0))
-            met = [each for each in damages if any(0 <= offset - each.offset < each.size for offset in offsets)]
+            met = [damage for damage in damages if any(0 <= offset - damage.offset < damage.size for offset in offsets)]
             self._damage.note_places([damage.place for damage in met])
 
     def _scan(self, name: str, size: int) -> list[Damage]:

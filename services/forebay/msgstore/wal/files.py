@@ -1,9 +1,12 @@
-"""The files of the write-ahead log. All methods block and raise `OSError`. A clean shutdown leaves none of them.
+"""Creates, reads and deletes the files of the write-ahead log. All methods block and raise `OSError`.
 
-wal/0000000007.wal               records, which are only appended
-wal/0000000007.synced            how much of that file is synced, so that a cut is noticed
-wal.json                         the numbers of those files, so that a missing one is noticed
-persistent/0000000000.messages   only a header of version 2, for which releases without the log refuse the data
+A clean shutdown normally leaves none of these files:
+
+- `wal/0000000007.wal` holds the log records, and is only appended to.
+- `wal/0000000007.synced` says how many bytes of that log file are synced, so that truncation is detected.
+- `wal.json` lists the numbers of the log files, so that a missing one is detected.
+- `persistent/0000000000.messages` is an empty message file with format version 2. Releases that predate the log reject
+  that version, and so refuse to open the data.
 """
 
 import json
@@ -52,7 +55,10 @@ def log_numbers(names: Iterable[str]) -> list[int]:
 
 
 def decode_manifest(content: bytes) -> list[int]:
-    """Return the numbers that a manifest lists. A damaged one lists none, because the files suffice."""
+    """Return the log file numbers that the content of `wal.json` lists, or an empty list if it is damaged.
+
+    Damage is tolerated because the log files can be read without this list.
+    """
     try:
         return list(map(int, json.loads(content)["files"]))
     except (ValueError, KeyError, TypeError):
@@ -67,7 +73,7 @@ class LogReader:
         self._size = file.size()
         self._synced_size = synced_size
         self.offset = offset
-        """The end of the last record that has been read."""
+        """File offset just past the last log record that has been read."""
         head = decode_file_head(file.pread(FILE_HEAD_SIZE, 0), file.name, MAGIC)
         marker = head.marker if head else guess_marker(file)
         self._scanner = Scanner(file, Codec(marker or new_marker()), start=offset)
@@ -77,14 +83,19 @@ class LogReader:
 
     @property
     def damages(self) -> list[Damage]:
-        """The ranges that `commits` has skipped or found missing. What was synced is never just a torn write."""
-        damages = [each._replace(torn=each.torn and each.offset >= self._synced_size) for each in self._scanner.damages]
+        """The damaged or missing byte ranges that `commits` has found in the log file.
+
+        Damage in a part that was already synced counts as real damage, never as a write that a crash interrupted.
+        """
+        damages = [
+            found._replace(torn=found.torn and found.offset >= self._synced_size) for found in self._scanner.damages
+        ]
         if self.offset == self._size < self._synced_size:
             damages.append(Damage(self._name, self._size, self._synced_size - self._size, "", torn=False))
         return self._header_damage + damages
 
     def commits(self) -> Iterator[tuple[int, Commit]]:
-        """Yield the stamp and the content of each valid record."""
+        """Yield the serial number and the content of each valid record."""
         for block in self._scanner.blocks():
             for found in block:
                 self.offset = found.offset + HEAD_SIZE + found.size
@@ -97,10 +108,10 @@ class LogDirectory:
     def __init__(self, disk: Disk) -> None:
         self._disk = disk
         self.numbers = log_numbers(disk.names(DIRECTORY))
-        """The files that exist."""
+        """Numbers of the log files that exist."""
         listed = self._listed()
         self.missing = [log_name(number) for number in listed if not self._has_header(number)]
-        """The files that should have existed at the start."""
+        """Names of the write-ahead log's files that were found to be missing at startup."""
         if disk.exists(GUARD) and not (disk.exists(MANIFEST) or self.numbers):
             self.missing.append(MANIFEST)
         self._highest = max([0, *self.numbers, *listed])
@@ -118,11 +129,14 @@ class LogDirectory:
             return decode_manifest(file.pread(file.size(), 0))
 
     def synced_size(self, number: int) -> int:
-        """Return a size up to which a file is known to have been synced."""
+        """Return how many bytes of log file `number` are known to have been synced to disk."""
         return read_synced_size(self._disk, _synced_name(number))
 
     def create(self, marker: bytes) -> tuple[int, File, SyncedSizeWriter]:
-        """Create the next file durably, and return it with its number and the record of its synced size."""
+        """Create the next write-ahead log file durably.
+
+        Return its number, the open file, and the writer that records how much of the file is synced.
+        """
         self._disk.make_folder(DIRECTORY)
         if not self._disk.exists(GUARD):
             self._list([])
@@ -147,7 +161,11 @@ class LogDirectory:
                 self._disk.unlink(name)
 
     def delete(self, numbers: list[int]) -> None:
-        """Delete files. The manifest and the guard go with the last one."""
+        """Delete the write-ahead log files with these numbers.
+
+        If none remain, also delete the list of log files, and the guard file that stops old releases from opening the
+        data.
+        """
         remaining = [number for number in self.numbers if number not in numbers]
         self._list([*filter(self._has_header, remaining)])
         self.numbers = remaining

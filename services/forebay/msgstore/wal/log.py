@@ -1,4 +1,7 @@
-"""Appends commits to the write-ahead log, and tracks which indexes each of its files is needed for."""
+"""The write-ahead log, to which all queue indexes of a data directory append their commits.
+
+It also tracks which indexes have changes in each log file.
+"""
 
 import errno
 from collections.abc import Iterable, Iterator, Sequence
@@ -24,27 +27,30 @@ from forebay.msgstore.wal.records import ERASURE, Change, Commit, Section, encod
 from forebay.msgstore.wal.synced_size import SyncedSizeWriter
 
 ITEM_WEIGHT = 100
-"""Bytes that each item of a record counts beyond its size, for the memory and the time to replay it."""
+"""Bytes added to a log record's accounted size for each item in it, to cover the memory and time of a replay."""
 REMOVALS = frozenset({DELIVER, ACKNOWLEDGE})
-"""The kinds of change that help to free space."""
+"""The kinds of index change that consuming messages causes: deliveries and acknowledgements.
+
+They help to free disk space, so they are treated specially on a full disk.
+"""
 
 _NO_ID = bytes(ID_SIZE)
 
 
 class LogWriter(Protocol):
-    """An index whose changes go to the log."""
+    """The interface of a queue index whose changes are written to the shared write-ahead log."""
 
     directory: str
     section: int
-    """The number of its last section."""
+    """Serial number of the index's last section in the log. A section is the index's part of one commit."""
     unlogged: list[Change]
-    """The changes for its next section. Other threads may only append to them."""
+    """The changes that the index will contribute to its next log record. Other threads may only append to the list."""
 
     def note_logged(self, changes: list[Change]) -> None:
-        """Handle the section that has just been appended."""
+        """Record that these changes of the index have just been appended to the write-ahead log."""
 
     def note_moved(self, seqs: range) -> None:
-        """Remove entries whose move has just become durable."""
+        """Remove the messages in `seqs` from this queue, because their move to another queue is now durable."""
 
 
 _Sections = dict[LogWriter, tuple[str, int, list[Change]]]
@@ -52,40 +58,48 @@ _Sections = dict[LogWriter, tuple[str, int, list[Change]]]
 
 @dataclass
 class LogFile:
-    """What is known about one file."""
+    """The size and contents of one write-ahead log file, as tracked in memory."""
 
     number: int
     size: int = FILE_HEAD_SIZE
     weight: int = 0
     bodies_stored: bool = False
-    """The message store has written those of its bodies that are still needed."""
+    """Whether the message bodies in this log file have been copied to the message store.
+
+    Bodies that are no longer needed are not copied.
+    """
     sections: dict[str, int] = field(default_factory=dict)
-    """The number of the last section of each index, by directory."""
+    """The serial number of each index's last set of changes (section) in this file, by index directory."""
 
 
 class WriteAheadLog:
-    """The log of a data directory. Exhaust `recover` first.
+    """The write-ahead log that the queue indexes of one data directory share.
 
-    Methods block and are thread-safe. They raise `DiskFullError`, after which nothing has changed, or
-    `StoreFailedError`, which is fatal.
+    Iterate over `recover` to its end before calling any other method. Methods block and are thread-safe. They raise
+    `DiskFullError` if the disk is full, and have then changed nothing. They raise `StoreFailedError` for a fatal disk
+    error.
     """
 
     def __init__(self, disk: Disk, bodies: DeferredBodies, reserve: Reserve, fault: DiskFault) -> None:
         self.report = RecoveryReport()
         self.stats = QueueIndexStats()
         self.files: list[LogFile] = []
-        """Oldest first. The list is replaced, never changed in place."""
+        """The log files, oldest first. The list is replaced, never changed in place."""
         self.current = LogFile(0)
         """The file that records are appended to; number 0 while there is none."""
         self.unsynced = False
         self.records = 0
-        """The stamp of the last record."""
+        """The serial number of the last record in the write-ahead log. Each record holds one commit."""
         self.weight = 0
-        """The weight of all records that have been appended since the start."""
+        """The amount of data appended to the log since the start, as an estimate of the cost of replaying it.
+
+        It is the bytes of all records, plus `ITEM_WEIGHT` for each item (such as a message body or an index change) in
+        them.
+        """
         self._first_unsynced = 0
-        """The stamp of the oldest record that is not durable, while there is one."""
+        """The serial number of the oldest record that is not durable, while there is one."""
         self.has_gap = False
-        """Recovery has passed over lost records."""
+        """Whether some log records were missing or damaged, so that recovery had to skip them."""
         self._disk = disk
         self._bodies = bodies
         self._reserve = reserve
@@ -99,7 +113,11 @@ class WriteAheadLog:
         self._append_lock = Lock()
         """Guards the current file."""
         self._directory_lock = Lock()
-        """Held while files are created or deleted, which commits do not wait for. Take it first."""
+        """Lock that is held while log files are created or deleted.
+
+        It is separate from `_append_lock`, so that commits need not wait for that work. Acquire it before
+        `_append_lock`.
+        """
 
     # Reading
     def recover(self) -> Iterator[Commit]:
@@ -135,20 +153,20 @@ class WriteAheadLog:
         self.files = [*self.files, found]
 
     def ends_before(self, number: int, size: int) -> bool:
-        """Return whether recovery has found the file with this number shorter than a size."""
-        return any(each.number == number and each.size < size for each in self.files if each is not self.current)
+        """Return whether recovery found that the log file `number` is shorter than `size` bytes."""
+        return any(file.number == number and file.size < size for file in self.files if file is not self.current)
 
     def sections_of(self, directory: str, after: int) -> Iterator[Section]:
-        """Yield the sections of a closed index that have a number above `after`."""
-        for each in self.files:
-            if each.sections.get(directory, 0) > after:
-                with closing(self._disk.open(log_name(each.number))) as file:
+        """Yield the logged sets of changes (sections) of a closed index whose serial numbers are above `after`."""
+        for log_file in self.files:
+            if log_file.sections.get(directory, 0) > after:
+                with closing(self._disk.open(log_name(log_file.number))) as file:
                     for _, commit in LogReader(file).commits():
                         yield from (section for section in commit.sections if section.directory == directory)
 
     def last_section(self, directory: str) -> int:
-        """Return the highest number of a directory's sections, or 0. It does not block."""
-        return max((each.sections.get(directory, 0) for each in self.files), default=0)
+        """Return the serial number of an index's last logged set of changes (section), or 0. It does not block."""
+        return max((file.sections.get(directory, 0) for file in self.files), default=0)
 
     # Writing
     def append(
@@ -160,10 +178,14 @@ class WriteAheadLog:
         mode: type[JournalPosition] = JournalPosition,
         moved: Sequence[tuple[LogWriter, range]] = (),
     ) -> None:
-        """Write the unlogged changes of these indexes, and bodies, as one record. `mode` applies on a full disk.
+        """Append one log record with these message bodies and the pending changes of these queue indexes.
 
-        The record also acknowledges the `moved` entries, which their indexes keep until then. It is then always synced,
-        because a checkpoint or the release of their bodies could otherwise make their removal durable without it.
+        `mode` matters on a full disk. `Removals` writes only deliveries and acknowledgements, and `Urgent` may use the
+        emergency reserve of disk space.
+
+        `moved` lists entries that are moving to another queue. The record acknowledges them, and their indexes keep
+        them until then. A record with such entries is always synced. Otherwise, a checkpoint or the deletion of their
+        bodies could make their removal durable before the move is.
         """
         if self._file is None:
             self.rotate()
@@ -192,7 +214,7 @@ class WriteAheadLog:
                 self._changed[directory] = None
 
     def take_changed(self) -> list[str]:
-        """Return the directories that have got sections since the last call. It does not block."""
+        """Return the directories of the indexes that have logged changes since the last call. It does not block."""
         # One at a time, because another thread may be adding some.
         return [self._changed.popitem()[0] for _ in range(len(self._changed))]
 
@@ -227,7 +249,7 @@ class WriteAheadLog:
         self.weight += weight
 
     def append_erasure(self, directory: str) -> None:
-        """Record durably that the sections of a directory so far belong to an index that has been deleted."""
+        """Record durably that the changes logged so far for a directory belong to an index that has been deleted."""
         if self._file is None:
             self.rotate()
         with self._append_lock:
@@ -244,7 +266,10 @@ class WriteAheadLog:
             self._sync()
 
     def sync_through(self, stamp: int) -> None:
-        """Make the records up to a stamp durable. If they are, it does not wait for a commit in progress."""
+        """Sync the write-ahead log if a record with a serial number up to `stamp` is not durable yet.
+
+        Otherwise return at once, without waiting for a commit in progress.
+        """
         if self.unsynced and self._first_unsynced <= stamp:
             self.sync()
 
@@ -256,14 +281,14 @@ class WriteAheadLog:
                 self._synced_size.record(self.current.size)
 
     def save_synced_size(self) -> None:
-        """Let the record of what is synced survive a power loss. Commits do not wait for it."""
+        """Sync the file that records how much of the log is synced. Commits do not wait for this."""
         with self._directory_lock:
             if self._synced_size:
                 self._synced_size.sync()
 
     # Files
     def rotate(self) -> None:
-        """Continue in a new file."""
+        """Start a new write-ahead log file, to which all further records are appended."""
         with self._directory_lock, self._translating():
             if self._closed:
                 raise StoreClosedError("the write-ahead log is closed")
@@ -288,12 +313,15 @@ class WriteAheadLog:
                     self.files = [*self.files, current]
 
     def delete(self, files: Sequence[LogFile]) -> None:
-        """Delete former files whose content is stored elsewhere, or is made obsolete by later records."""
+        """Sync the write-ahead log, and delete the given old log files.
+
+        The data in those files must already be stored elsewhere, or have been made obsolete by later log records.
+        """
         self.sync()
-        numbers = [each.number for each in files]
+        numbers = [file.number for file in files]
         with self._directory_lock, self._translating():
             self._reserve.retry(lambda: self._directory.delete(numbers))
-            self.files = [each for each in self.files if each.number not in numbers]
+            self.files = [file for file in self.files if file.number not in numbers]
 
     def close(self) -> None:
         """Sync and close the current file. Files can still be deleted afterwards."""
@@ -310,7 +338,10 @@ class WriteAheadLog:
 
 
 def _with_acknowledgements(sections: _Sections, moved: Sequence[tuple[LogWriter, range]]) -> _Sections:
-    """Return a copy of the sections, with acknowledgements at their ends."""
+    """Return a copy of each index's pending changes, with an acknowledgement added for each range in `moved`.
+
+    `moved` lists the entries that are moving to another queue.
+    """
     extended = {index: (directory, number, [*changes]) for index, (directory, number, changes) in sections.items()}
     for index, seqs in moved:
         _, _, changes = extended.setdefault(index, (index.directory, index.section + 1, []))

@@ -1,10 +1,11 @@
-"""A queue index whose changes are made durable by the write-ahead log, and reach its own files only at a checkpoint.
+"""A queue index that logs its changes to the shared write-ahead log, and updates its own files at checkpoints.
 
-The index numbers its sections in the log. A checkpoint syncs the log, writes the segments, and then records the last
-section that they include. Recovery replays the later ones, which is harmless if the segments already have a part.
+The index's changes in one log record are called a section, and the index numbers its sections. A checkpoint syncs the
+log, writes the segment files, and then records the number of the last section that they include. Recovery replays all
+later sections. It does no harm if the segment files already contain some of those changes.
 
-Every change that a queue makes passes `_record`, which gives it to both the log and the follower, so that a replica
-misses none.
+Every change goes through `_record`, which passes it to both the log and replication (`IndexFollower`). A replica
+therefore misses no change.
 """
 
 import errno
@@ -41,39 +42,61 @@ if TYPE_CHECKING:
     from array import array
 
 MAX_APPENDED_BYTES = 4000
-"""A journal below this size, which fits in one block, is appended to instead of being replaced."""
+"""Journal size in bytes up to which a checkpoint with nothing else to save just appends to the journal.
+
+A larger journal is replaced with a new one. A journal of this size fits in one disk block.
+"""
 MIN_OWN_CHECKPOINT_BYTES = 256 << 10
-"""Less memory than this is not worth syncs of its own, so it waits for a checkpoint of many indexes."""
+"""Minimum bytes of unsaved entries for a queue index to run a checkpoint of its own to free memory.
+
+An index with less waits for a joint checkpoint of many indexes, which share their syncs.
+"""
 
 log = LibraryLogger(__name__)
 
 
 class LoggedPosition(JournalPosition):
-    """Stands for the changes that an index has taken, so that a commit can write those of many in one record."""
+    """A `JournalPosition` that also names the queue index (`owner`) to which it belongs.
+
+    The position says up to where the index's changes are to be written. Knowing the index lets a commit write the
+    changes of many indexes in one log record.
+    """
 
     owner: "LoggedIndex"
 
 
 class Freed(NamedTuple):
-    """What a removal frees. With it, a replica need not read its own entries."""
+    """The total size and the message body IDs of entries that were removed from a queue.
+
+    It is sent to replicas with the removal, so that they need not read their own entries to find this out.
+    """
 
     size_bytes: int
     ids: Sequence[bytes]
-    """The persistent bodies in the message store."""
+    """IDs of the removed messages' bodies in the persistent message store."""
 
 
 class IndexFollower(Protocol):
-    """Receives the changes of an index as they are made. It must not call the index."""
+    """Receives each change to a queue index as it is made, for replication. Its methods must not call the index."""
 
     def changed(self, change: Change, freed: Freed | None) -> None:
-        """Take a change. A removal may come with what it frees."""
+        """Receive one change of the index.
+
+        For a removal, `freed` may give the size and body IDs of the removed entries.
+        """
 
     def moved(self, seqs: range, freed: Freed | None) -> None:
-        """Take a removal that must become durable together with the changes so far."""
+        """Called when the entries with these sequence numbers are moved from this queue to another.
+
+        The follower must make their removal durable together with all changes that it has received so far.
+        """
 
 
 class LoggedIndex(QueueIndex):
-    """A `QueueIndex` and a `LogWriter`. Open it through `LoggedIndexes`. Writes do not wait for its checkpoints."""
+    """A queue index that writes its changes to the shared write-ahead log.
+
+    Open it through `LoggedIndexes`. Writes do not wait for its checkpoints.
+    """
 
     def __init__(
         self,
@@ -94,30 +117,47 @@ class LoggedIndex(QueueIndex):
         self.directory = directory
         self.unlogged: list[Change] = []
         self.moved: dict[range, Sequence[bytes]] = {}
-        """Entries whose acknowledgement a move logs, with the bodies that they release, until `acknowledge`."""
+        """The messages that are being moved to another queue, as ranges of sequence numbers.
+
+        Each range maps to the IDs of the message bodies that this queue will no longer reference. A range stays in the
+        map until its messages are acknowledged.
+        """
         self._follower: IndexFollower | None = None
         self.in_use = True
-        """False after `close`. If its checkpoint did not fit, `save_logged` can still make up for it."""
+        """True until `close` is called on the index.
+
+        The index's files can stay open after that, if the disk had no room for the final checkpoint. `save_logged` can
+        then run that checkpoint later.
+        """
         self._may_checkpoint_on_close = may_checkpoint_on_close
         self._may_summarize = may_summarize
         self._on_closed = on_closed
         self._wal = wal
         self._last_record = 0
-        """The stamp of the record with its last section."""
+        """The serial number of the last log record that contains changes of this index."""
         self._pending: PendingCheckpoint | None = None
         self._changes: list[Change] = []
-        """Those since the last `take`."""
+        """The changes to the index that no commit has collected yet with `take`."""
         self._young = YoungEntries()
-        """The segments have no entry from its first on."""
+        """A buffer for the queue's newest messages, before they are added to the index's segment table.
+
+        All messages in that table are older.
+        """
         self._young_from = 0
-        """No lower sequence number has been young since the last checkpoint of all changes."""
+        """Lowest sequence number that may have been in the buffer of newest messages (`_young`).
+
+        Only the time since the last full checkpoint counts.
+        """
         self._segments_changed = False
         self._has_gap = False
         self._ties = 0
         self._marks_section = 0
-        """The last section with a mark."""
+        """Serial number of the last logged set of changes (section) that contains a named counter (mark)."""
         self._levels: list[LoggedIndex] = []
-        """The other priority levels, if this one keeps their marks."""
+        """The indexes of the queue's other priority levels.
+
+        Empty unless this index stores the named counters that all levels share.
+        """
         self._position = LoggedPosition(1)
         self._position.owner = self
         super().__init__(
@@ -134,7 +174,7 @@ class LoggedIndex(QueueIndex):
         super()._finish_recovery(recovery)
 
     def replay(self, section: Section, *, log_has_gap: bool) -> None:
-        """Apply a section of the log, unless the files include it."""
+        """Apply this index's changes from one log record, unless the index files already include them."""
         if section.number <= self.section:
             return
         if section.number > self.section + 1:
@@ -163,14 +203,20 @@ class LoggedIndex(QueueIndex):
         self.note_logged(changes)
 
     def finish_replay(self) -> None:
-        """Include the changes from the log, or from a primary, in the results of recovery."""
+        """Update the count and size of the recovered messages after changes were replayed into this index.
+
+        The changes come from the write-ahead log or from the primary replica.
+        """
         self._move_young()
         self.recovered_bytes = self._totals.message_bytes
         self.report.messages = len(self)
         self.report_usage()
 
     def continues(self, former: "LoggedIndex") -> bool:
-        """Return False if files have vanished or reverted since this process had them open as `former`."""
+        """Return whether this reopened index has recovered everything that `former` had written.
+
+        `former` is the earlier instance of the same index in this process.
+        """
         if self is former:
             return True
         is_behind = self._found_section < former.saved_section or former.has_written_entries(self.next_seq)
@@ -182,21 +228,27 @@ class LoggedIndex(QueueIndex):
 
     # Changes
     def set_follower(self, follower: IndexFollower | None) -> None:
-        """Pass all changes to a follower, beginning with those that no commit has taken."""
+        """Send each future change of this queue index to `follower`, for replication.
+
+        It first receives the earlier changes that have not been selected for a commit yet.
+        """
         self._follower = follower
         if follower:
             for change in self._changes:
                 follower.changed(change, None)
 
     def _record(self, change: Change, freed: Freed | None = None, *, logged: bool = False) -> None:
-        """Add a change to the next commit. `logged` means that a move has written it to the log already."""
+        """Add a change of the index to the next commit, and pass it to the replication follower, if any.
+
+        With `logged`, only the follower gets it, because a transfer between queues has already logged the change.
+        """
         if not logged:
             self._changes.append(change)
         if self._follower:
             self._follower.changed(change, freed)
 
     def publish_batch(self, batch: EntryBatch) -> None:
-        """See `QueueIndex`."""
+        """Add a batch of messages to the queue index, faster than `publish` does. See `QueueIndex.publish_batch`."""
         first = batch.first
         stop = first + len(batch.ids)
         with self._buffer_lock:
@@ -211,7 +263,7 @@ class LoggedIndex(QueueIndex):
             self._record((PUBLISH, first, stop - first, batch) if batch.persistent else (HORIZON, stop, 0, 0))
 
     def deliver(self, seqs: range, deliveries: int) -> None:
-        """See `QueueIndex`."""
+        """Set the delivery count of a range of entries."""
         with self._buffer_lock:
             young = self._young
             if seqs.start < young.first or not young.count:
@@ -221,9 +273,13 @@ class LoggedIndex(QueueIndex):
             self._record((DELIVER, seqs.start, len(seqs), deliveries))
 
     def acknowledge(self, seqs: range, released: Sequence[bytes] | None = None) -> None:
-        """See `QueueIndex`. A checkpoint may store it before the log does, so a move uses `note_moved` first.
+        """Remove a range of entries from the queue.
 
-        `released` has the IDs of all persistent bodies of these entries in the message store, if the caller knows them.
+        If the caller knows them, `released` has the IDs of all persistent bodies that these entries have in the message
+        store.
+
+        A checkpoint may make this removal durable before the write-ahead log does. That would break an atomic move to
+        another queue, so such a move is logged first, and reported with `note_moved`.
         """
         freed = self._freed(seqs, released) if self._follower else None
         logged = bool(self.moved) and self.moved.pop(seqs, None) is not None
@@ -237,7 +293,10 @@ class LoggedIndex(QueueIndex):
             self._record((ACKNOWLEDGE, seqs.start, len(seqs), 0), freed, logged=logged)
 
     def announce_move(self, seqs: range) -> None:
-        """Pass a removal from `moved` to the follower, because a commit is about to log it."""
+        """Tell replication (the `IndexFollower`) that these entries are moving to another queue.
+
+        It is called just before a commit writes that move to the write-ahead log.
+        """
         if self._follower:
             self._follower.moved(seqs, self._freed(seqs, self.moved.get(seqs)))
 
@@ -249,7 +308,7 @@ class LoggedIndex(QueueIndex):
             return Freed(older + self._young.size_of(seqs), released)
 
     def note_moved(self, seqs: range) -> None:
-        """See `LogWriter`."""
+        """Remove the messages in `seqs` from this queue, because their move to another queue is now durable."""
         with self._buffer_lock:
             self._table.acknowledge(seqs)
             self._segments_changed = True
@@ -257,7 +316,7 @@ class LoggedIndex(QueueIndex):
                 self._young.acknowledge(seqs.start, seqs.stop)
 
     def mark(self, name: bytes, value: int) -> None:
-        """See `QueueIndex`."""
+        """Raise a named counter (mark) that is stored with the queue to `value`. See `QueueIndex`."""
         if self.shared and self.shared.home is not self:
             self.shared.home.mark(name, value)
             return
@@ -268,13 +327,16 @@ class LoggedIndex(QueueIndex):
         return [(name, value) for kind, value, _, name in (*self.unlogged, *self._changes) if kind == MARK]
 
     def join(self, shared: LevelGroup) -> list[MarkCopy]:
-        """See `QueueIndex`."""
+        """Join a group of priority levels that share one set of named counters (marks). See `QueueIndex`."""
         if shared.home is not self and isinstance(shared.home, LoggedIndex):
             shared.home._levels.append(self)
         return super().join(shared)
 
     def _move_young(self) -> None:
-        """Move the young entries to the segments, which can answer every query."""
+        """Move the newest entries from their separate in-memory buffer to the index's segments.
+
+        The buffer supports only some queries, and the segments support all of them.
+        """
         with self._buffer_lock:
             self._move_young_locked()
 
@@ -299,23 +361,35 @@ class LoggedIndex(QueueIndex):
 
     # Writing
     def take(self) -> JournalPosition | None:
-        """See `QueueIndex`."""
+        """Select the index's unwritten changes for the next commit to the write-ahead log.
+
+        Return the value to pass to `write`, or None if there is nothing to write.
+        """
         with self._buffer_lock:
             self.unlogged += self._changes
             self._changes.clear()
             return self._position if self.unlogged else None
 
     def tie(self) -> None:
-        """Until `untie`, no level of the queue writes new entries by itself: they belong in a record with others."""
+        """Prevent all priority levels of the queue from logging new entries on their own, until `untie` is called.
+
+        Those entries must be written in one log record with the entries of other queues.
+        """
         self._first_level._ties += 1
 
     def untie(self) -> None:
-        """Undo one `tie`."""
+        """Undo one call of `tie`, which forbids the queue to log new entries separately from other queues.
+
+        Once every call is undone, the queue may write new entries to the write-ahead log on its own again.
+        """
         self._first_level._ties -= 1
 
     @property
     def tied(self) -> bool:
-        """See `tie`."""
+        """Whether the queue's new entries must share one write-ahead log record with entries of other queues.
+
+        This is true between `tie` and `untie`.
+        """
         return self._first_level._ties > 0
 
     @property
@@ -323,7 +397,7 @@ class LoggedIndex(QueueIndex):
         return self._home if isinstance(self._home, LoggedIndex) else self
 
     def note_logged(self, changes: list[Change]) -> None:
-        """See `LogWriter`."""
+        """Record that these changes of the index have just been appended to the write-ahead log."""
         with self._buffer_lock:
             self.section += 1
             self._last_record = self._wal.records
@@ -340,7 +414,10 @@ class LoggedIndex(QueueIndex):
                     self._written_seq = number + length
 
     def write(self, taken: JournalPosition, *, sync: bool = True) -> None:
-        """See `QueueIndex`. The record includes what the other levels have taken, which the marks describe."""
+        """Append the changes collected by `take` to the log, together with those of the other priority levels.
+
+        They go together because the queue's named counters (marks) describe all levels.
+        """
         if not taken.upto:
             if sync:
                 self._wal.sync()
@@ -354,18 +431,21 @@ class LoggedIndex(QueueIndex):
         self._wal.append(indexes, sync=sync, mode=type(taken))
 
     def _must_wait(self) -> bool:
-        """Return whether it has taken entries that cannot be logged, because it is closed or their bodies wait."""
+        """Return whether some new messages cannot be written to the write-ahead log yet.
+
+        That is so if the index is closed, or if their bodies are waiting for disk space.
+        """
         postponed = self._postponed()
         batches = (change[3] for change in self.unlogged.copy() if change[0] == PUBLISH)
         return any(not self.in_use or id in postponed for batch in batches for id in batch.ids)
 
     @property
     def unsynced(self) -> bool:
-        """See `QueueIndex`."""
+        """Whether the shared write-ahead log has records, of any index, that are not durable yet."""
         return self._wal.unsynced
 
     def sync(self) -> None:
-        """See `QueueIndex`."""
+        """Make all earlier changes durable. See `QueueIndex`."""
         taken = self.take()
         for level in self._levels if taken else ():
             level.take()
@@ -374,7 +454,10 @@ class LoggedIndex(QueueIndex):
     # Checkpoints
     @property
     def checkpoint_due(self) -> bool:
-        """See `QueueIndex`."""
+        """Whether the index should run a checkpoint, which writes its recent changes to the segment files.
+
+        That is so if the journal is too large, unsaved messages use too much memory, or enough disk space can be freed.
+        """
         if self._segments_changed:
             self.report_usage()
             self._segments_changed = super().checkpoint_due
@@ -385,11 +468,17 @@ class LoggedIndex(QueueIndex):
 
     @property
     def _is_saving(self) -> bool:
-        """Whether a group is running its checkpoint."""
+        """Whether a checkpoint of this index is in progress as part of a `CheckpointGroup`.
+
+        Such a group lets several indexes share their disk syncs.
+        """
         return self._pending is not None and self._pending.running
 
     def reclaim(self, group: CheckpointGroup | None = None) -> None:
-        """See `QueueIndex`."""
+        """Run a checkpoint if it would free enough disk space, or free memory while the indexes exceed their budget.
+
+        See `QueueIndex.reclaim`.
+        """
         self._abandon_if_deleted()
         if not self._is_saving:
             self._move_young()
@@ -402,9 +491,10 @@ class LoggedIndex(QueueIndex):
             super()._save_written(group)
 
     def save_logged(self, group: CheckpointGroup | None = None) -> None:
-        """Make the sections so far unnecessary, by the end of `group` if there is one.
+        """Write this index's changes from the shared write-ahead log to the index's own files.
 
-        Safe at any time. Blocks, and raises like `checkpoint`.
+        With a `group`, the checkpoint may share its syncs with other indexes, and completes when the group does. It is
+        safe to call at any time. Blocks, and raises like `checkpoint`.
         """
         self._abandon_if_deleted()
         if group and self._may_join_group:
@@ -415,13 +505,17 @@ class LoggedIndex(QueueIndex):
         self._close_if_saved()
 
     def _abandon_if_deleted(self) -> None:
-        """Give up a checkpoint that `close` has left undone, if its owner has deleted the directory since."""
+        """If the index was closed and its directory has been deleted, close its files without a final checkpoint."""
         if not self.in_use and not self._files.disk.exists(self.directory):
             self.abandon()
 
     @property
     def _may_join_group(self) -> bool:
-        """False while priority levels have marks from before the log, whose checkpoints depend on each other."""
+        """Whether this index's checkpoint may run in a group that shares its disk syncs.
+
+        It may not while the queue's priority levels still have shared counters in their own journals, from before the
+        write-ahead log was used. The checkpoints of those levels then depend on each other.
+        """
         return not (self.shared and (self.shared.carried or self.shared.unsynced))
 
     def _save_in(self, group: CheckpointGroup, steps: Steps) -> None:
@@ -440,7 +534,10 @@ class LoggedIndex(QueueIndex):
 
     @contextmanager
     def _writing(self) -> Iterator[None]:
-        """See `QueueIndex`. A checkpoint that is between two steps ends first."""
+        """Hold the index's disk lock during the `with` block.
+
+        If a checkpoint is paused between two of its steps, finish it first.
+        """
         with super()._writing():
             self._finish_pending()
             yield
@@ -454,12 +551,18 @@ class LoggedIndex(QueueIndex):
             yield from self._checkpoint_steps(everything=False, busy=self.in_use, marks=None)
 
     def _save_horizon(self) -> bool:
-        """Run `_horizon_steps` at once."""
+        """Try a minimal checkpoint that only appends the next sequence number to the journal.
+
+        Return False if that is not enough, for example because there are entries to save.
+        """
         with self._writing():
             return run_steps(self._horizon_steps())
 
     def _horizon_steps(self) -> Generator[None, None, bool]:
-        """Take the short way if the sections have left nothing but a higher sequence number, and return whether so."""
+        """Try a minimal checkpoint that only appends the next sequence number, and yield after each step.
+
+        Return False if that is not enough, for example because there are entries to save.
+        """
         with self._buffer_lock:
             section = self.section
             next_seq = self._written_seq
@@ -517,18 +620,18 @@ class LoggedIndex(QueueIndex):
 
     @property
     def low_seq(self) -> int:
-        """See `QueueIndex`."""
+        """The lowest unacknowledged sequence number, or `next_seq` if there is none."""
         self._move_young()
         return super().low_seq
 
     @property
     def unsaved_bytes(self) -> int:
-        """See `QueueIndex`."""
+        """Bytes of entries that stay in memory until the next checkpoint."""
         return self._totals.unsaved_bytes + self._young.body_bytes + ENTRY_BYTES * self._young.count
 
     @property
     def usage(self) -> Usage:
-        """See `QueueIndex`. The log counts its own files."""
+        """The disk space and memory that the index uses, not counting the log's files."""
         size, _, memory = super().usage
         needed = self._needed_bytes() - min(self._totals.unsaved_bytes, self._totals.live_bytes)
         if not self._closed:
@@ -536,26 +639,36 @@ class LoggedIndex(QueueIndex):
         return Usage(size, max(0, size - needed), memory)
 
     def report_usage(self) -> None:
-        """Update the totals of all indexes, which a commit leaves alone. It does not block."""
+        """Report this index's current disk and memory use to the totals of all indexes, without blocking.
+
+        Commits do not update those totals themselves.
+        """
         if self._disk_lock.acquire(blocking=False):
             if not self._closed:
                 self._report_usage()
             self._disk_lock.release()
 
     def has_acknowledged(self, seqs: range) -> bool:
-        """See `QueueIndex`. Young entries leave no trace, so all numbers that may have been young count."""
+        """Return whether any of these sequence numbers may have been acknowledged.
+
+        The answer errs toward True. The newest entries are in a buffer that keeps no record of acknowledged ones, so
+        every number that may have passed through that buffer counts as acknowledged.
+        """
         if seqs.start >= self.next_seq:
             return False
         return seqs.stop > self._young_from or super().has_acknowledged(seqs)
 
     def holding(self, seqs: range) -> list[range]:
-        """See `QueueIndex`."""
+        """Return the sequence numbers in `seqs` whose messages are still unacknowledged, as ranges."""
         with self._buffer_lock:
             older = self._table.holding(seqs) if self._totals.live else []
             return older + self._young.holding(seqs)
 
     def persistent_ranges(self, seqs: range, enough: float = inf) -> list[range]:
-        """Like `holding`, without the transient entries. Once it has `enough` ranges, it omits the later segments."""
+        """Return the sequence numbers of the unacknowledged persistent entries within `seqs`, as ranges.
+
+        The search goes segment by segment, and stops early once it has found at least `enough` ranges.
+        """
         found: list[range] = []
         with self._buffer_lock:
             for ranges in self._table.persistent_ranges(seqs):
@@ -570,43 +683,56 @@ class LoggedIndex(QueueIndex):
                 self._move_young_locked()
 
     def read_batches(self, seqs: range) -> list[EntryBatch]:
-        """See `QueueIndex`."""
+        """Return the unacknowledged entries in a range, in order, as batches."""
         self._move_young_in(seqs)
         return super().read_batches(seqs)
 
     def may_have_stored(self, seqs: range) -> bool:
-        """See `QueueIndex`."""
+        """Return whether any message in `seqs` may have its body in the shared message store.
+
+        False means that all their bodies are stored in the queue index itself.
+        """
         self._move_young_in(seqs)
         return super().may_have_stored(seqs)
 
     def delivery_counts(self, seqs: range) -> list[tuple[range, int]]:
-        """See `QueueIndex`."""
+        """Return the unacknowledged sequence numbers in a range that were delivered, grouped by delivery count."""
         self._move_young_in(seqs)
         return super().delivery_counts(seqs)
 
     def next_expiry(self, seqs: range) -> int:
-        """See `QueueIndex`."""
+        """Return the earliest time at which a message in `seqs` may expire, or 0 if none expires.
+
+        The real expiry may be later.
+        """
         self._move_young_in(seqs)
         return super().next_expiry(seqs)
 
     def take_expired(self, seqs: range, now: int) -> list[int]:
-        """See `QueueIndex`."""
+        """Return the sequence numbers in a range that have expired. See `QueueIndex`."""
         self._move_young_in(seqs)
         return super().take_expired(seqs, now)
 
     def set_expiries(self, first: int, expiries: "array[int]") -> None:
-        """See `QueueIndex`."""
+        """Set the expiry times of consecutive messages, starting at the sequence number `first`.
+
+        `take_expired` can then report these messages even if it has reported them before.
+        """
         self._move_young_in(range(first, first + len(expiries)))
         super().set_expiries(first, expiries)
 
     def references(self) -> Iterator[tuple[bytes, int]]:
-        """See `QueueIndex`."""
+        """Yield (ID, reference count) for the bodies that this queue needs, as input to `MessageStore.recount`."""
         self._move_young()
         return super().references()
 
     # Shutdown
     def close(self) -> None:
-        """Sync, checkpoint and close. Without disk space or time, the checkpoint is skipped; the log suffices."""
+        """Sync the index, run a checkpoint, and close the index.
+
+        The checkpoint is skipped if disk space or time runs out. Recovery can then replay the changes from the
+        write-ahead log.
+        """
         if not self.in_use:
             return
         try:
@@ -629,7 +755,7 @@ class LoggedIndex(QueueIndex):
             self._close_if_saved()
 
     def abandon(self) -> None:
-        """Close the files without writing."""
+        """Close the index's files without writing its pending changes."""
         self._close_journal()
 
     def _close_journal(self, *, summarize: bool = False) -> None:

@@ -1,4 +1,4 @@
-"""Opens the indexes that share a write-ahead log, and brings them up to date with it."""
+"""Opens the queue indexes that share a write-ahead log, and replays the logged changes into them."""
 
 from contextlib import suppress
 from math import inf
@@ -20,13 +20,16 @@ from forebay.runtime.python_gc import collection_paused
 from forebay.util.library_log import LibraryLogger
 
 SUMMARY_SECONDS = 10.0
-"""Indexes that close later than this in a stop leave no summary, so that the stop stays within its time limit."""
+"""Seconds into a shutdown after which queue indexes close without writing their summary file.
+
+That file only speeds up the next start, and skipping it keeps the shutdown within its time limit.
+"""
 
 log = LibraryLogger(__name__)
 
 
 class LoggedIndexes:
-    """The indexes of a data directory. Methods are thread-safe."""
+    """Opens and tracks the queue indexes that share one data directory's write-ahead log. Thread-safe."""
 
     def __init__(
         self,
@@ -49,10 +52,13 @@ class LoggedIndexes:
         self._lock = Lock()
         self._open: dict[str, LoggedIndex] = {}
         self._closed: dict[str, int] = {}
-        """The last saved section of each closed index that the log has sections of."""
+        """For each closed index that still has changes in the log, how far its own files are up to date.
+
+        The key is the directory, and the value is the serial number of the last saved set of changes.
+        """
 
     def find(self, directory: str) -> LoggedIndex | None:
-        """Return the index of a directory if its files are open."""
+        """Return the queue index that is stored in `directory`, or None if its files are not open."""
         return self._open.get(directory)
 
     def all_open(self) -> list[LoggedIndex]:
@@ -61,7 +67,10 @@ class LoggedIndexes:
             return list(self._open.values())
 
     def recover(self) -> dict[str, LoggedIndex]:
-        """Replay the log, and return the indexes that this has opened, by directory. Blocks."""
+        """Replay the write-ahead log into the queue indexes that have changes in it.
+
+        Return those indexes, now open, by directory. Blocks.
+        """
         erasure.finish_interrupted(self._disk)
         seen: set[str] = set()
         with collection_paused():
@@ -82,7 +91,10 @@ class LoggedIndexes:
         return dict(self._open)
 
     def _open_stored(self, directory: str) -> None:
-        """Open an index unless it is deleted or unreadable. The log keeps the changes of an unreadable one."""
+        """Open the queue index in `directory`, if that still exists, so that the log can be replayed into it.
+
+        If the index cannot be read, log an error. Its changes then remain in the write-ahead log.
+        """
         if self._disk.exists(directory):
             try:
                 self._open[directory] = self._create(directory)
@@ -90,7 +102,10 @@ class LoggedIndexes:
                 log.error("cannot apply the write-ahead log to a queue", directory=directory, error=str(error))
 
     def _replay(self, index: LoggedIndex, section: Section) -> LoggedIndex:
-        """Apply a section, and return the index to continue with."""
+        """Apply one queue index's changes from a write-ahead log record, and return the index.
+
+        If the record says that the index was deleted, the result is a newly opened index for the same directory.
+        """
         if section.changes == [ERASURE] and section.number > index.section:
             index.abandon()
             index = self._create(section.directory)
@@ -99,7 +114,10 @@ class LoggedIndexes:
         return index
 
     def open(self, directory: str) -> LoggedIndex:
-        """Open or create an index. Blocks, and raises like the constructor of `QueueIndex`."""
+        """Open or create the queue index in `directory`, and replay its changes from the write-ahead log.
+
+        Blocks, and raises like the constructor of `QueueIndex`.
+        """
         if (former := self.find(directory)) is not None:
             former.abandon()
         existed = self._disk.exists(directory)
@@ -142,9 +160,10 @@ class LoggedIndexes:
         )
 
     def begin_stop(self) -> None:
-        """Announce that all indexes will close. Their checkpoints then share a time limit.
+        """Announce a shutdown, in which all queue indexes will close within one shared time limit.
 
-        They share no barrier, which can take any time and cannot be interrupted.
+        The checkpoint of each closing index syncs its own files. A shared sync of the whole file system could take
+        arbitrarily long, and cannot be interrupted.
         """
         if not self._stopping:
             self._stopping = True
@@ -161,17 +180,17 @@ class LoggedIndexes:
                     self._closed[index.directory] = index.saved_section
 
     def saved_section(self, directory: str) -> int:
-        """Return the last section that the files of an index are known to include."""
+        """Return the serial number of the last logged changes that the files of an index are known to include."""
         with self._lock:
             index = self.find(directory)
             return self._closed.get(directory, 0) if index is None else index.saved_section
 
     def forget_closed(self) -> None:
-        """Forget the closed indexes that the log no longer has sections of."""
+        """Stop tracking each closed queue index whose changes are no longer in the write-ahead log."""
         with self._lock:
             self._closed = {name: saved for name, saved in self._closed.items() if self._wal.last_section(name)}
 
     def close(self) -> None:
-        """Close the files of the remaining indexes without writing. Blocks."""
+        """Close the files of all queue indexes that are still open, without writing their changes. Blocks."""
         for index in list(self._open.values()):
             index.abandon()

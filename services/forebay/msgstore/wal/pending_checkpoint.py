@@ -1,4 +1,7 @@
-"""The checkpoint of a logged index while it runs in a group, with the index free for reads between its steps."""
+"""Runs a queue index's checkpoint in steps, so that a group of checkpoints can share each disk sync.
+
+The index can be read between the steps.
+"""
 
 from collections.abc import Callable
 from contextlib import AbstractContextManager, suppress
@@ -10,7 +13,11 @@ from forebay.msgstore.queue_index.checkpoint import Steps, run_steps
 
 
 class PendingCheckpoint:
-    """A `SteppedCheckpoint`. `writing` takes `disk_lock`, and `on_end` is called without it after the last step."""
+    """A queue index's checkpoint in progress, which a `CheckpointGroup` runs one step at a time.
+
+    Each step runs inside the context manager `writing`, which acquires `disk_lock`. After the last step, the callback
+    `on_end` is called with the lock released.
+    """
 
     def __init__(
         self,
@@ -27,10 +34,16 @@ class PendingCheckpoint:
         self._writing = writing
         self._on_end = on_end
         self._unsynced: set[str] = set()
-        """What the last step has written, even if it then ran out of space."""
+        """Names of the files that the checkpoint's latest step wrote, which still have to be synced.
+
+        They are listed even if that step then ran out of disk space.
+        """
 
     def advance(self) -> bool:
-        """See `SteppedCheckpoint`."""
+        """Run the next step of a queue index checkpoint, and return whether another step follows.
+
+        The caller must first sync what the previous step wrote.
+        """
         with self._writing():
             self._unsynced.clear()
             with self._health.deferring(self._unsynced):
@@ -48,7 +61,7 @@ class PendingCheckpoint:
             return
 
     def fail(self, error: StoreFailedError) -> None:
-        """See `SteppedCheckpoint`."""
+        """Abort the checkpoint, because its last step may not have reached the disk."""
         with self._disk_lock:
             self._abort(error)
 
@@ -58,9 +71,10 @@ class PendingCheckpoint:
             self._steps.throw(error)
 
     def finish(self) -> None:
-        """Take the remaining steps at once, with their own syncs. The caller holds the disk lock.
+        """Complete the checkpoint now, and sync its files without waiting for a group of checkpoints.
 
-        A checkpoint that has left its group for lack of space is synced too: no later one writes its segments again.
+        The caller must hold the disk lock. If the checkpoint has already stopped for lack of disk space, the files that
+        it wrote are still synced. A later checkpoint would not write those segments again.
         """
         try:
             self._sync()
@@ -78,7 +92,10 @@ class PendingCheckpoint:
             raise self._health.translate_error(error) from error
 
     def cancel(self) -> None:
-        """Leave the files as a crash would. The caller holds the disk lock."""
+        """Stop the checkpoint without syncing or cleaning up, which leaves its files as a crash would.
+
+        The caller must hold the disk lock.
+        """
         self.running = False
         self._unsynced.clear()
         self._steps.close()

@@ -1,18 +1,24 @@
 """The content of a record in the write-ahead log, version 1.
 
-A record uses the framing in `record`, and its stamp counts the records. It holds one commit: bodies, then a section
-for each index with the changes of that index. Every item starts with `kind 1 | number 8 | length 4 | argument 4`.
+A record has the header that `msgstore.record` defines, whose stamp field is the record's serial number. The record
+holds one commit as a list of items. The message bodies come first. Then, for each queue index, a section item is
+followed by the changes of that index.
 
-    kind         number            length       argument        followed by
-    body         0                 of the body  0               ID 16 | body
-    section      counts per index  of the name  0               the name of the index's directory
-    publish      first sequence    entries      1 if expiries   sizes 4 | embedded lengths 4, or -1 | expiries 8 |
-                                                                IDs 16 | embedded messages; each for all entries
-    deliver      first sequence    entries      delivery count
-    acknowledge  first sequence    entries      0
-    mark         value             of the name  0               name
-    horizon      next sequence     0            0
-    erasure      0                 0            0
+Every item starts with four fields, with sizes in bytes: `kind 1 | number 8 | length 4 | argument 4`. They mean:
+
+    kind         number                 length        argument         followed by
+    body         0                      body size     0                ID 16 | body
+    section      serial no. in index    name size     0                the name of the index's directory
+    publish      first sequence no.     entry count   1 if expiries    the arrays described below
+    deliver      first sequence no.     entry count   delivery count
+    acknowledge  first sequence no.     entry count   0
+    mark         counter's value        name size     0                the name of a counter stored with the queue
+    horizon      next sequence no.      0             0
+    erasure      0                      0             0
+
+A publish item is followed by arrays with one value per entry: message sizes (4 bytes each), lengths of the bodies that
+are stored in the index (4 bytes, or -1 for other bodies), expiry times (8 bytes, if any), and IDs (16 bytes). The
+bodies that are stored in the index come last. An erasure item records that the index was deleted.
 """
 
 from array import array
@@ -28,20 +34,27 @@ from forebay.msgstore.record import ID_SIZE
 BODY = 16
 SECTION = 17
 ERASED = 18
-"""The other kinds are those of a queue index."""
+"""Item kinds that only the write-ahead log has. The other kinds are those of a queue index."""
 
 _ITEM = Struct(">BQII")
 _LONE_ENTRY = Struct(f"{_ITEM.format}Ii{ID_SIZE}s")
 _NOT_EMBEDDED = -1
 
 Change = tuple[int, int, int, Any]
-"""Kind, number, length, and then the `EntryBatch` of a publish, the name of a mark, or the argument."""
+"""One change of a queue index in the write-ahead log, as (kind, number, length, detail).
+
+The module docstring gives their meaning for each kind. The detail is an `EntryBatch` for a publish, the counter's name
+for a counter update, and otherwise an integer, such as a delivery count.
+"""
 ERASURE: Change = (ERASED, 0, 0, 0)
-"""The only change of its section. It voids the earlier sections of that directory."""
+"""The change that records the deletion of an index.
+
+It is the index's only change in its commit, and cancels all changes that were logged earlier for that directory.
+"""
 
 
 class Section(NamedTuple):
-    """The changes of one index in one commit."""
+    """The changes that one queue index contributes to one commit in the write-ahead log."""
 
     directory: str
     number: int
@@ -49,14 +62,17 @@ class Section(NamedTuple):
 
 
 class Commit(NamedTuple):
-    """A decoded record."""
+    """One record of the write-ahead log: new message bodies, and the changes of each queue index."""
 
     bodies: list[Put]
     sections: list[Section]
 
 
 def encode_commit(bodies: Sequence[Put], sections: Sequence[tuple[str, int, list[Change]]]) -> list[bytes]:
-    """Return the content of a record, as buffers to concatenate."""
+    """Encode message bodies and queue index changes as the content of one write-ahead log record.
+
+    Return buffers to concatenate.
+    """
     buffers: list[bytes] = []
     item = _ITEM.pack
     for put in bodies:
@@ -118,7 +134,7 @@ def decode_commit(data: bytes) -> Commit:
 
 
 def _decode_entries(data: bytes, at: int, first: int, count: int, *, has_expiries: bool) -> tuple[EntryBatch, int]:
-    """Return the entries at an offset, and the offset after them."""
+    """Decode `count` queue entries at offset `at` of `data`. Return them and the offset that follows them."""
     columns = unpack_from(f">{count}I{count}i", data, at)
     at += 8 * count
     expiries = None

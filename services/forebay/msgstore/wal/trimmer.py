@@ -1,4 +1,7 @@
-"""Keeps the write-ahead log short: moves what is still needed to the indexes and the message store, then deletes it."""
+"""Keeps the write-ahead log short by deleting old log files.
+
+The data that is still needed is first saved to the queue indexes and the message store.
+"""
 
 import asyncio
 from collections.abc import Sequence
@@ -26,15 +29,31 @@ from forebay.util.library_log import LibraryLogger
 
 MAX_FILE_BYTES = 32 << 20
 VOLUME_DIVISOR = 32
-"""A file takes at most this fraction of the volume, so that the reserve suffices to empty the log."""
+"""Limits one write-ahead log file to the size of the volume divided by this number.
+
+The emergency reserve of disk space is then large enough to copy the data out of the log on a full volume.
+"""
 OVERDUE_FACTOR = 2
-"""Trimming has fallen behind when the current file has this multiple of its limit."""
+"""Multiple of its size limit at which the current log file shows that log cleanup has fallen behind.
+
+Beyond that size, publishers are paused, and message bodies are no longer written to the log.
+"""
 MAX_BODY_BYTES = 65 << 10
-"""The largest body in the log: 64 KiB, and the message's properties."""
+"""Maximum size of a message body that is written to the write-ahead log instead of the message store.
+
+It allows for a payload of 64 KiB plus the message's properties.
+"""
 MAX_COMMIT_BODY_BYTES = 1 << 20
-"""For more bodies than this, a second sync costs less than writing them twice."""
+"""Maximum total size of the message bodies that one commit writes to the write-ahead log.
+
+Above it, the bodies go directly to the message store. That takes a second sync, but costs less than writing them to the
+log now and to the message store later.
+"""
 MEASUREMENTS_PER_FILE = 8
-"""How often the memory of the indexes is added up during one file's worth of commits, while a trim runs."""
+"""How often the queue indexes' memory use is measured while old log files are being cleaned up.
+
+The unit is measurements per full log file of new writes.
+"""
 MIN_PAUSE_SECONDS = 0.001
 MEMORY_POLL_SECONDS = 0.025
 
@@ -42,7 +61,10 @@ log = LibraryLogger(__name__)
 
 
 class LogTrimmer:
-    """Decides when the log is trimmed, and does it in the background. Use it on the event loop."""
+    """Keeps the write-ahead log short, by saving the content of old log files and deleting them.
+
+    This trimming runs in the background. Use the object on the event loop.
+    """
 
     def __init__(
         self,
@@ -55,9 +77,9 @@ class LogTrimmer:
         fault: DiskFault,
     ) -> None:
         self.lock = asyncio.Lock()
-        """Held while it trims."""
+        """Lock that is held while old log files are being saved and deleted."""
         self.saving_indexes = 0
-        """The number of indexes whose files it is writing now."""
+        """The number of queue indexes that the running cleanup of old log files is checkpointing; otherwise 0."""
         self._disk = disk
         self._wal = wal
         self._indexes = indexes
@@ -67,24 +89,41 @@ class LogTrimmer:
         self._fault = fault
         self._task: asyncio.Task[None] | None = None
         self._may_start = True
-        """False after a failure until the next round."""
+        """Whether a cleanup of old log files may start.
+
+        After a failure it is false until the next maintenance round.
+        """
         self.stopping = Event()
-        """Set when the process begins to stop. No trim or checkpoint starts then, and no barrier is waited for."""
+        """Event that is set when the process begins to shut down.
+
+        After that, no background cleanup of old log files starts, and a cleanup starts no checkpoint. Checkpoints in
+        progress no longer wait for a file system sync.
+        """
         self._idle_rounds = 0
         self._last_record = 0
         self._problems: dict[str, str] = {}
         self._paced_weight = self._measured_weight = 0
-        """The log's weight at the last pause, and when the memory was last added up."""
+        """Two earlier readings of `WriteAheadLog.weight`, which measures how much has been written to the log.
+
+        `_paced_weight` is from when the publishers' pause was last computed. `_measured_weight` is from when the memory
+        use of the indexes was last measured.
+        """
         self._limit = MAX_FILE_BYTES
         self.update_limit()
 
     def update_limit(self) -> None:
-        """Size the files by the volume and by the memory budget, because what is only in the log stays in memory."""
+        """Set the size limit of log files from the volume size and the memory budget.
+
+        Memory matters because data that is only in the log also stays in memory.
+        """
         volume_share = self._reserve.volume_bytes // VOLUME_DIVISOR or MAX_FILE_BYTES
         self._limit = min(MAX_FILE_BYTES, self._usage.memory_budget, volume_share)
 
     def accepts(self, bodies: Sequence[Put]) -> bool:
-        """Return whether the bodies of a commit should go to the log instead of the message store."""
+        """Return whether these message bodies should go to the write-ahead log instead of the message store.
+
+        The log takes small bodies while it has room for them.
+        """
         sizes = [sum(map(len, put.parts)) for put in bodies]
         return (
             max(sizes) <= MAX_BODY_BYTES
@@ -95,7 +134,10 @@ class LogTrimmer:
         )
 
     def check(self) -> float:
-        """Call it after each commit. Starts a trim if one is due, and returns the publishers' pause in seconds."""
+        """Start a cleanup of old log files if the current file has reached its size limit.
+
+        Return the seconds for which publishers should pause so that the cleanup keeps up. Call it after each commit.
+        """
         if self._wal.current.weight >= self._limit:
             self._start(rotate=True)
         if self._task is None:
@@ -120,16 +162,25 @@ class LogTrimmer:
 
     @property
     def overloaded(self) -> bool:
-        """Whether the indexes hold so much memory that the next commit must wait for the running trim."""
+        """Whether the next commit must wait for the running cleanup of the write-ahead log to free memory.
+
+        That is so while the queue indexes use far more memory than their budget.
+        """
         return self._running and self._usage.total.memory >= pacing.MAX_BUDGETS * self._usage.memory_budget
 
     async def wait_for_memory(self) -> None:
-        """Wait while it is `overloaded`."""
+        """Wait until the running cleanup of the log ends, or the queue indexes no longer use far too much memory.
+
+        Commits call this to let the cleanup catch up. See `overloaded` for the threshold.
+        """
         while self._task and self.overloaded:
             await asyncio.wait([self._task], timeout=MEMORY_POLL_SECONDS)
 
     def run_round(self, low_space: bool) -> None:
-        """Trim if the log is idle or space is low, and retry what has failed. Call it at regular intervals."""
+        """Start a cleanup of the write-ahead log if it is full or idle, or if disk space is low.
+
+        This also retries a cleanup that has failed. Call it at regular intervals.
+        """
         self.update_limit()
         self.report_usage()
         self._may_start = True
@@ -143,7 +194,7 @@ class LogTrimmer:
             self._start(rotate=rotate)
 
     def report_usage(self) -> None:
-        """Include the latest commits in the totals of all indexes."""
+        """Update the disk and memory totals of the queue indexes and the log with the latest commits."""
         for directory in self._wal.take_changed():
             if (index := self._indexes.find(directory)) is not None:
                 index.report_usage()
@@ -165,7 +216,11 @@ class LogTrimmer:
             self._task = asyncio.ensure_future(self.trim(rotate=rotate))
 
     async def trim(self, *, rotate: bool = True) -> None:
-        """Empty and delete the former files, as far as possible. With `rotate`, the current file becomes one."""
+        """Copy the data of old write-ahead log files to the message store and the queue indexes' own files.
+
+        Then delete those log files if possible. With `rotate`, a new log file is started first, so that the current one
+        is included.
+        """
         async with self.lock:
             try:
                 if rotate:
@@ -220,7 +275,10 @@ class LogTrimmer:
             self._report(index.directory, error)
 
     def _has_room(self, size: int) -> bool:
-        """Return whether a copy leaves the part of the reserve that acknowledgements need."""
+        """Return whether the disk has room to copy `size` bytes out of the log, using the reserve if needed.
+
+        The part of the reserve that acknowledgements need is kept.
+        """
         needed = size + 2 * PAGE
         return not size or needed <= self._disk.free_bytes() or self._reserve.make_room(needed)
 
@@ -256,14 +314,17 @@ class LogTrimmer:
             log.warning("cannot shorten the write-ahead log; retrying", directory=directory, error=str(error))
 
     async def stop(self) -> None:
-        """Stop trimming in the background."""
+        """Cancel the background cleanup of old write-ahead log files, and wait until it has stopped."""
         self.stopping.set()
         if task := self._task:
             task.cancel()
             await asyncio.wait([task])
 
     async def close(self) -> None:
-        """Close the log once the indexes are closed, and delete it unless the next start needs it."""
+        """Close the write-ahead log, and delete its files unless the next start needs them.
+
+        Close the queue indexes first. Any index files that are still open are closed here without a checkpoint.
+        """
         await finished(in_thread(self._indexes.close))
         with suppress(MessageStoreError):  # `trim` meets it again, and reports it.
             await finished(in_thread(self._wal.close))

@@ -1,4 +1,7 @@
-"""The newest entries of an index. Most are acknowledged soon, so they are never encoded for its segments."""
+"""An in-memory buffer for the newest entries of a queue index.
+
+Most entries are acknowledged while they are still here, which saves encoding them for the segment files.
+"""
 
 import re
 from array import array
@@ -8,9 +11,15 @@ from forebay.msgstore.queue_index.entry_batch import EntryBatch
 from forebay.msgstore.queue_index.segment import MAX_DELIVERIES
 
 MAX_SPAN = 8192
-"""Sequence numbers from the oldest entry to the newest. Moving more at once would pause the queue."""
+"""Maximum number of consecutive sequence numbers in the buffer of a queue index's newest entries.
+
+The buffer's entries are moved to the index's segments all at once, so a larger buffer would stall the queue.
+"""
 MAX_BATCH = 512
-"""Entries per batch of `batches`, because a segment frees only whole batches."""
+"""Maximum number of entries in each batch that `YoungEntries.batches` yields.
+
+Batches are kept small because a segment frees a batch's memory only when all its entries are acknowledged.
+"""
 
 _HELD = re.compile(b"\x01+")
 _NO_SIZE = array("I", [0])
@@ -20,16 +29,20 @@ _ONE_DELIVERY = array("H", [1])
 
 
 class YoungEntries:
-    """Persistent entries in columns, with a slot for each sequence number from `first` on. Not thread-safe."""
+    """An in-memory buffer for a queue index's newest persistent entries, before they move to its segments.
+
+    The fields of the entries are stored in parallel arrays, with one position for each sequence number from `first` on.
+    Not thread-safe.
+    """
 
     __slots__ = ("_bodies", "_deliveries", "_expiries", "_held", "_ids", "_sizes", "body_bytes", "count", "first")
 
     def __init__(self) -> None:
         self.first = 0
         self.count = 0
-        """The number of held entries. If it is 0, there are no slots."""
+        """The number of unacknowledged entries in the buffer. When it is 0, the buffer's arrays are empty."""
         self.body_bytes = 0
-        """The size of their embedded messages."""
+        """Total bytes of the message bodies that this buffer holds. Bodies in the message store do not count."""
         self._held = bytearray()
         self._ids: list[bytes] = []
         self._bodies: list[bytes | None] = []
@@ -38,7 +51,7 @@ class YoungEntries:
         self._deliveries = array("H")
 
     def append(self, batch: EntryBatch) -> None:
-        """Add entries that follow all others."""
+        """Add a batch of queue entries whose sequence numbers are above all stored ones."""
         first, ids, sizes, expiries, bodies, _, _ = batch
         count = len(ids)
         if not self.count:
@@ -57,7 +70,10 @@ class YoungEntries:
             self.body_bytes += sum(map(len, filter(None, bodies)))
 
     def deliver(self, start: int, stop: int, times: int) -> None:
-        """Set the delivery count of those entries from `start` up to `stop` that are here."""
+        """Set the delivery count of the entries numbered from `start` up to but excluding `stop`.
+
+        Sequence numbers that this buffer does not cover are ignored.
+        """
         start -= self.first
         stop -= self.first
         if start < 0 or stop > len(self._held):
@@ -68,7 +84,10 @@ class YoungEntries:
             self._deliveries[start:stop] = value * (stop - start)
 
     def acknowledge(self, start: int, stop: int) -> None:
-        """Remove those entries from `start` up to `stop` that are here."""
+        """Remove the entries with sequence numbers from `start` up to but excluding `stop`.
+
+        Numbers that this buffer does not cover are ignored.
+        """
         held = self._held
         start -= self.first
         stop -= self.first
@@ -89,17 +108,17 @@ class YoungEntries:
         del self._sizes[:unused], self._expiries[:unused], self._deliveries[:unused]
 
     def holding(self, seqs: range) -> list[range]:
-        """Return the held sequence numbers in a range."""
+        """Return the sequence numbers in `seqs` whose messages are still unacknowledged, as ranges."""
         first = self.first
         matches = _HELD.finditer(self._held, max(seqs.start - first, 0), min(seqs.stop - first, len(self._held)))
         return [range(first + match.start(), first + match.end()) for match in matches]
 
     def size_of(self, seqs: range) -> int:
-        """Return the total size of the messages in a range that has no acknowledged ones."""
+        """Return the total size in bytes of the messages in `seqs`. None of them may be acknowledged."""
         return sum(self._sizes[max(seqs.start - self.first, 0) : max(seqs.stop - self.first, 0)])
 
     def batches(self) -> Iterator[EntryBatch]:
-        """Yield the held entries, with their delivery counts."""
+        """Yield the buffer's unacknowledged messages in batches, with their delivery counts."""
         for match in _HELD.finditer(self._held):
             for start in range(match.start(), match.end(), MAX_BATCH):
                 part = slice(start, min(start + MAX_BATCH, match.end()))
