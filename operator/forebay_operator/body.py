@@ -6,7 +6,7 @@ from typing import Any, TypeAlias
 from forebay.api.pods.fields import Body as Body
 
 Identity: TypeAlias = tuple[str, str, str]
-"""Kind, namespace and name."""
+"""The identity of a Kubernetes object: its kind, namespace and name."""
 
 
 def identity_of(body: Mapping[str, Any]) -> Identity:
@@ -20,7 +20,7 @@ def name_of(resource: Mapping[str, Any]) -> str:
 
 
 def referenced_name(resource: Mapping[str, Any], field: str) -> str:
-    """Return the name in `spec.<field>`, as `NAMESPACE/NAME` if it is elsewhere; empty if there is none."""
+    """Return the name in `spec.<field>`, as `NAMESPACE/NAME` if it is in another namespace, or empty if unset."""
     reference = (resource.get("spec") or {}).get(field) or {}
     name, namespace = str(reference.get("name", "")), reference.get("namespace")
     return f"{namespace}/{name}" if namespace and namespace != resource["metadata"]["namespace"] else name

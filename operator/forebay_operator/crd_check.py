@@ -18,17 +18,24 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class CrdCheck:
-    """Finds the outdated CRDs. The API server drops the fields that they lack, and the operator never sees them."""
+    """Finds the installed CRDs that are older than the operator.
+
+    With an old CRD, the API server drops the newer fields of a resource before the operator sees them.
+    """
 
     def __init__(self, kube: KubeClient) -> None:
         self.outdated: list[str] = []
-        """Their names."""
+        """The names of the CRDs that are older than the operator."""
         self._kube = kube
         self._read_urls: deque[str] = deque(maxlen=2)
-        """The hashed URLs of the last reads. A hash changes a moment after the schemas, so each is read twice."""
+        """The OpenAPI URLs that the API server advertised at the last two reads of the CRD schemas.
+
+        The URL contains a hash of the schemas, and they are read again when it changes. The hash and the schemas do not
+        change at exactly the same moment, so the schemas are read twice for each URL.
+        """
 
     async def run(self) -> None:
-        """Check until cancelled."""
+        """Check for outdated CRDs at intervals, until cancelled."""
         while True:
             try:
                 await self.check()

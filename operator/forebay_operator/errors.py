@@ -8,7 +8,7 @@ OperatorError
 │   ├── ForbiddenError       403
 │   ├── NamespaceTerminatingError  403: the namespace is being deleted
 │   ├── InvalidError         400 and 422: invalid request
-│   └── UnavailableError     timeout, 429 or 5xx, after all retries
+│   └── UnavailableError     no answer, 401, 429 or 5xx, after all retries
 ├── LeadershipLostError      another operator took over
 ├── PendingError             a deleted object has not disappeared yet
 ├── PostponedError           the rest of an apply may still arrive
@@ -29,11 +29,11 @@ class SettingsFileError(OperatorError):
 
 
 class PendingError(OperatorError):
-    """A deleted object has not disappeared yet. The reconcile is retried."""
+    """A reconcile must wait for Kubernetes to finish deleting an object. The reconcile is retried later."""
 
 
 class PostponedError(OperatorError):
-    """The rest of an apply may still arrive. The reconcile is repeated, and does not count as failed."""
+    """A reconcile is postponed because more objects of the same `kubectl apply` may arrive. This is not a failure."""
 
     def __init__(self, seconds: float) -> None:
         super().__init__(f"postponed by {seconds:.1f} s")
@@ -48,7 +48,10 @@ class KubeError(OperatorError):
     """The API server refused a request, or did not answer."""
 
     def __init__(self, action: str, status: int, message: str) -> None:
-        """`action` is e.g. `patch secrets default/hub`; `status` is the HTTP status, or 0 without a response."""
+        """Create the error for a failed request.
+
+        `action` is e.g. `patch secrets default/hub`. `status` is the HTTP status, or 0 if there was no response.
+        """
         super().__init__(f"{action}: {status or 'no answer'}: {message}")
         self.action = action
         self.status = status
@@ -75,7 +78,10 @@ class InvalidError(KubeError):
 
 
 class UnavailableError(KubeError):
-    """Every attempt timed out or returned 429 or 5xx."""
+    """Every attempt got no usable answer, or returned 401, 429 or 5xx.
+
+    It is also raised for a write after the operator has lost its leadership.
+    """
 
     retry_after: float = 0.0
     """Seconds that the API server asked to wait."""
@@ -85,7 +91,7 @@ class ReconcileError(OperatorError):
     """A resource cannot be reconciled at present."""
 
     def __init__(self, reason: str, message: str) -> None:
-        """`reason` and `message` appear in the resource's Ready condition."""
+        """Create the error. `reason` and `message` appear in the resource's Ready condition."""
         super().__init__(message)
         self.reason = reason
 
@@ -109,7 +115,7 @@ class NameTakenError(ReconcileError):
 
 
 class NotGrantedError(ReconcileError):
-    """A resource exceeds the grant of a Store in another namespace."""
+    """A resource uses a Store in another namespace in a way that the Store's `spec.grants` does not allow."""
 
     def __init__(self, message: str) -> None:
         super().__init__("NotGranted", message)

@@ -24,17 +24,20 @@ from forebay_operator.login import login
 from forebay_operator.resources.labels import MANAGED_BY, MANAGER
 
 OWNED = (STATEFUL_SET, SERVICE, DISRUPTION_BUDGET, NETWORK_POLICY, POD, JOB)
-"""The owned kinds that are watched. The others are checked by the periodic verification."""
+"""The kinds of operator-created objects that are watched for changes.
+
+Objects of unwatched kinds, such as ServiceAccounts, are checked only by a periodic full reconcile.
+"""
 OPTIONAL = (SPARK_APPLICATION,)
 """Kinds that are watched only if their CRD is installed."""
 DOMAIN = "forebay.dev"
 HEARTBEAT_SECONDS = 10.0
 STOP_SECONDS = 8.0
-"""Time that kopf gets to stop by itself. It waits 5 s before it cancels its remaining tasks."""
+"""Seconds that kopf gets to stop by itself. It waits 5 s before it cancels its remaining tasks."""
 CANCEL_SECONDS = 0.5
 
 EventCallback = Callable[[Kind, dict[str, Any], bool], None]
-"""Receives an object's kind and body, and whether it was deleted."""
+"""A callback that receives an object's kind and body, and whether it was deleted."""
 
 
 class Backoffs:
@@ -120,7 +123,7 @@ async def watch(
 async def run_kopf(
     namespaces: Sequence[str] | None, registry: kopf.OperatorRegistry, beat: Callable[[], object], stop: threading.Event
 ) -> None:
-    """Run kopf on the current loop until `stop` is set."""
+    """Run the kopf framework, which watches Kubernetes objects, on the current event loop until `stop` is set."""
 
     async def note_stop(**_: Any) -> None:
         stop.set()

@@ -5,7 +5,10 @@ import re
 
 ATTEMPT = re.compile(r"^Request attempt #(\d+) failed; will retry: ")
 FIRST_LOGGED_ATTEMPT, LOG_EVERY = 3, 12
-"""The failed attempts that are logged: the third, and then about one per minute."""
+"""Limits on logging kopf's failed API requests.
+
+The third attempt is logged, and then every twelfth, which is about one per minute.
+"""
 
 
 class RetryLogFilter(logging.Filter):

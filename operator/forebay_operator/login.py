@@ -14,7 +14,10 @@ TOKEN_REFRESH = timedelta(minutes=10)
 
 
 class ClusterConnection(kopf.ConnectionInfo):
-    """Credentials for kopf, which has no setting for the strictness of certificate verification."""
+    """kopf's API server credentials, extended to accept the CA certificates of older clusters.
+
+    A subclass is needed because kopf has no setting that relaxes Python's strict X.509 checks.
+    """
 
     def as_ssl_context(self) -> ssl.SSLContext:
         """Return the TLS context for kopf's session."""

@@ -29,7 +29,10 @@ chart's Deployment to 0 and run the operator locally with KUBECONFIG and POD_NAM
 EPILOG = "Example: `POD_NAMESPACE=forebay forebay-operator --settings settings.yaml --http 127.0.0.1:8080`"
 DEFAULT_HTTP = str(Address(EVERYWHERE, 8080))
 SWITCH_SECONDS = 0.001
-"""After each system call, the event loop waits this long for a busy thread, such as kopf's. The default is 5 ms."""
+"""The interpreter's thread switch interval in seconds.
+
+After each system call, the event loop waits this long for a busy thread, such as kopf's. The default is 5 ms.
+"""
 
 hide_python_types()
 app = typer.Typer(add_completion=False, pretty_exceptions_enable=False, rich_markup_mode="markdown")

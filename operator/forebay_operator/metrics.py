@@ -22,7 +22,7 @@ from forebay_operator.namespaces import NamespaceAccess
 from forebay_operator.queue import Key, WorkQueue
 
 SECONDS = (0.01, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 30.0, 60.0)
-SERVER_KINDS = {each.kind for each in (ANNOUNCER, CONDUIT_NODE, OUTFEED, ROUTER, SHOVEL, SPILL, STORE)}
+SERVER_KINDS = {kind.kind for kind in (ANNOUNCER, CONDUIT_NODE, OUTFEED, ROUTER, SHOVEL, SPILL, STORE)}
 
 
 class Metrics:
@@ -53,7 +53,7 @@ class QueueCollector(Collector):
         self._kube = kube
 
     def collect(self) -> Iterator[Metric]:
-        """Yield the current values."""
+        """Yield the Prometheus metrics for the work queue's length and delay, and for API server requests."""
         length = GaugeMetricFamily("forebay_operator_queue_length", "Resources waiting to be reconciled.")
         length.add_metric((), len(self._queue))
         yield length
@@ -74,13 +74,13 @@ class QueueCollector(Collector):
 
 
 class NamespaceCollector(Collector):
-    """Collects the access state of the configured namespaces."""
+    """A Prometheus collector that reports whether the operator can access each configured namespace."""
 
     def __init__(self, access: NamespaceAccess) -> None:
         self._access = access
 
     def collect(self) -> Iterator[Metric]:
-        """Yield the current value for each configured namespace."""
+        """Yield a gauge that is 1 for each configured namespace that the operator cannot access, and 0 for the rest."""
         denied = GaugeMetricFamily(
             "forebay_operator_namespace_denied",
             "1 while a configured namespace is not reconciled because it or the operator's Role in it is missing.",
@@ -95,13 +95,13 @@ class NamespaceCollector(Collector):
 
 
 class SecretWatchCollector(Collector):
-    """Collects the state of the watches of Secrets."""
+    """A Prometheus collector that reports the namespaces in which Secrets are polled because their watch is down."""
 
     def __init__(self, watch: SecretWatch) -> None:
         self._watch = watch
 
     def collect(self) -> Iterator[Metric]:
-        """Yield the current value for each watch."""
+        """Yield a gauge that is 1 for a namespace while its Secrets are polled, and 0 while they are watched."""
         family = GaugeMetricFamily(
             "forebay_operator_secrets_polled",
             "1 while the Secrets of a namespace are polled, because their watch is refused or interrupted.",
@@ -119,33 +119,40 @@ class CrdCollector(Collector):
         self._check = check
 
     def collect(self) -> Iterator[Metric]:
-        """Yield the current value."""
+        """Yield a gauge with the number of installed CRDs that are older than the operator."""
         description = "CRDs that are from an earlier release than the operator."
         yield GaugeMetricFamily("forebay_operator_outdated_crds", description, value=len(self._check.outdated))
 
 
 class ReadinessCollector(Collector):
-    """Collects the Ready condition of services and Spills, because a pod that never starts has no metrics."""
+    """A Prometheus collector that reports whether each service and Spill resource is Ready.
+
+    The operator exports this, because a pod that never starts cannot export metrics of its own.
+    """
 
     def __init__(self, known: Container[Key]) -> None:
-        """Only `known` resources are reported, since an interrupted watch can miss a deletion."""
+        """Create the collector.
+
+        It reports only the resources in `known`, which are those that the operator still tracks. Watch events alone are
+        not enough, because an interrupted watch can miss a deletion.
+        """
         self._known = known
         self._ready: dict[Key, bool] = {}
 
     def handle_event(self, body: Body, *, deleted: bool) -> None:
-        """Record a watch event."""
+        """Update the recorded readiness of a service or Spill from a Kubernetes watch event."""
         if body["kind"] not in SERVER_KINDS:
             return
         key = Key(*identity_of(body))
         conditions = body.get("status", {}).get("conditions", ())
-        ready: Body = next((each for each in conditions if each["type"] == "Ready"), {})
+        ready: Body = next((entry for entry in conditions if entry["type"] == "Ready"), {})
         if deleted or is_terminating(body) or is_paused(body) or ready.get("reason") == "Unused":
             self._ready.pop(key, None)
         else:
             self._ready[key] = ready.get("status") == "True"
 
     def collect(self) -> Iterator[Metric]:
-        """Yield the current values."""
+        """Yield a gauge that is 1 for each service or Spill that is Ready, and 0 for each that is not."""
         family = GaugeMetricFamily(
             "forebay_operator_resource_ready",
             "1 if a service or Spill is Ready. Paused resources and unused external Spills are left out.",
@@ -158,13 +165,13 @@ class ReadinessCollector(Collector):
 
 
 class RunCollector(Collector):
-    """Collects the results of Compaction runs."""
+    """A Prometheus collector that reports the results of each Compaction's Spark jobs."""
 
     def __init__(self, counts: Mapping[Key, RunCounts]) -> None:
         self._counts = counts
 
     def collect(self) -> Iterator[Metric]:
-        """Yield the current values."""
+        """Yield each Compaction's Prometheus metrics: finished runs, time of the last success, and backlog sizes."""
         runs = CounterMetricFamily(
             "forebay_operator_compaction_runs",
             "Finished runs of a Compaction, by final state.",
@@ -216,19 +223,22 @@ class ArchiveCollector(Collector):
         self._archives = archives
 
     def collect(self) -> Iterator[Metric]:
-        """Yield the current values."""
+        """Yield the Prometheus metrics of each continuous archive job, such as its lag and its row count."""
         archives = {(f"{key.namespace}/{key.name}",): progress for key, progress in self._archives().items()}
         return archive_metrics("forebay_operator_archive", ("compaction",), archives)
 
 
 class BackupCollector(Collector):
-    """Collects the state of ScheduledBackups."""
+    """A Prometheus collector that reports whether each ScheduledBackup is overdue, and when it last succeeded."""
 
     def __init__(self, backups: Callable[[], Mapping[Key, BackupHealth]]) -> None:
         self._backups = backups
 
     def collect(self) -> Iterator[Metric]:
-        """Yield the current values."""
+        """Yield two gauges for each ScheduledBackup.
+
+        They show whether it is overdue, and when its latest verified backup started.
+        """
         overdue = GaugeMetricFamily(
             "forebay_operator_backup_overdue",
             "1 if no backup has succeeded within spec.deadline of its scheduled time.",

@@ -12,7 +12,10 @@ from forebay_operator.kube.kinds import SERVICE_ACCOUNT
 
 PROBE_SECONDS = 5.0
 PROBES_PER_ROUND = 10
-"""Limits the requests of an idle operator. A refused reconcile probes its namespace at once."""
+"""Maximum number of namespaces in which the operator tests its permissions in one periodic round.
+
+This limits the requests of an idle operator. If a reconcile is denied access, its namespace is tested immediately.
+"""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -24,7 +27,7 @@ class NamespaceAccess:
     """
 
     def __init__(self, kube: KubeClient, namespaces: Sequence[str], changed: Callable[[str], None]) -> None:
-        """`changed` is called with a namespace after access to it was lost or has returned."""
+        """Create the tracker. `changed` is called with a namespace after access to it was lost or has returned."""
         self.denied: set[str] = set()
         self._kube = kube
         self._namespaces = namespaces
@@ -34,7 +37,7 @@ class NamespaceAccess:
 
     @property
     def accessible(self) -> list[str]:
-        """The configured namespaces that are not denied."""
+        """The configured namespaces, except those in which the API server currently denies the operator access."""
         return [namespace for namespace in self._namespaces if namespace not in self.denied]
 
     async def monitor(self) -> None:
@@ -44,7 +47,10 @@ class NamespaceAccess:
             await self.probe_next()
 
     async def probe_next(self) -> None:
-        """Probe the namespaces whose turn it is."""
+        """Test the operator's access to the next few namespaces.
+
+        Repeated calls cycle through all configured namespaces.
+        """
         for namespace in islice(self._turns, min(PROBES_PER_ROUND, len(self._namespaces))):
             await self.probe(namespace)
 
@@ -54,7 +60,10 @@ class NamespaceAccess:
             await self.probe(namespace)
 
     async def probe(self, namespace: str) -> None:
-        """Update `denied` for one namespace, and log a change. Without a clear answer, nothing changes."""
+        """Test whether the operator can access a namespace, and add it to or remove it from `denied`.
+
+        A change is logged. If the request fails for a reason other than a 403, nothing changes.
+        """
         if namespace not in self._locks:
             return
         # A late answer must not overwrite a newer one.

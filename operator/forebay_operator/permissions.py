@@ -31,21 +31,21 @@ class Scope(StrEnum):
     """The namespaces in which a permission is needed."""
 
     WATCHED = "watched"
-    """The whole cluster with `clusterWide`, otherwise the listed namespaces."""
+    """The namespaces that the operator watches: all with `clusterWide`, otherwise the listed ones."""
     LISTED = "listed"
-    """The listed namespaces, in which resources are reconciled."""
+    """The namespaces listed in the chart value `namespaces`, in which resources are reconciled."""
     OWN = "own"
     """The operator's own namespace."""
 
 
 class Permission(NamedTuple):
-    """Verbs on one resource."""
+    """An RBAC permission: the verbs that the operator uses on one resource type."""
 
     scope: Scope
     group: str
-    """API group; empty for the core."""
+    """The resource's API group, or an empty string for the core group."""
     resource: str
-    """The plural, with a subresource if there is one, e.g. `outfeeds/status`."""
+    """The resource's plural name, with a subresource if there is one, e.g. `outfeeds/status`."""
     verbs: tuple[str, ...]
 
 
@@ -69,15 +69,15 @@ PERMISSIONS = (
     permission(Scope.WATCHED, DISRUPTION_BUDGET, "list", "watch"),
     # Only Events say why a quota or an admission policy refused a pod.
     permission(Scope.LISTED, EVENT, "list"),
-    # To replace the pods of a Store with mirrors in a safe order.
+    # The operator deletes pods to replace those of a Store with mirrors in a safe order.
     permission(Scope.LISTED, POD, "delete"),
-    # It lists and watches only their metadata, which RBAC cannot express.
+    # The operator lists and watches only the metadata of Secrets, but RBAC cannot express that.
     permission(Scope.LISTED, SECRET, "get", "list", "watch", "create", "patch", "delete"),
     permission(Scope.LISTED, SERVICE, "get", "create", "patch", "delete"),
     permission(Scope.LISTED, SERVICE_ACCOUNT, "get", "create", "patch"),
     permission(Scope.LISTED, ROLE, "get", "create", "patch"),
     permission(Scope.LISTED, ROLE_BINDING, "get", "create", "patch"),
-    # RBAC allows granting only what one holds; the pods of Stores with mirrors need these.
+    # The pods of Stores with mirrors need Leases, and RBAC lets the operator grant only what it has itself.
     Permission(Scope.LISTED, "coordination.k8s.io", "leases", ("get", "create", "update")),
     permission(Scope.LISTED, VOLUME_CLAIM, "get", "patch"),
     permission(Scope.LISTED, STATEFUL_SET, "get", "create", "patch", "delete"),

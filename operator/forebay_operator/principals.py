@@ -19,7 +19,11 @@ def server_name(workload: str, namespace: str) -> str:
 
 
 def server_names(workload: str, namespace: str, external: Sequence[str] = ()) -> tuple[str, ...]:
-    """Return all names of a service: every form of its Service's name, its pods' names, localhost, and `external`."""
+    """Return the DNS names for a service's server certificate.
+
+    They are the short and full names of its Kubernetes Service, a wildcard for its pods, localhost, and the names in
+    `external`.
+    """
     service = server_name(workload, namespace)
     internal = (
         service,
@@ -38,15 +42,15 @@ def client_names(client: str, namespace: str) -> tuple[str, ...]:
 
 
 def user_name(user: StoreUser) -> str:
-    """Return the principal of a StoreUser. It has the UID, so that deleting the user revokes the certificate."""
+    """Return a StoreUser's principal. It contains the UID, so that deleting the user revokes its certificate."""
     return f"{user.metadata.uid}.{user.metadata.namespace}{USER_DOMAIN}"
 
 
 def shovel_names(shovel: str, namespace: str) -> tuple[str, ...]:
-    """Return the principal with which a Shovel calls its endpoints."""
+    """Return the name in the client certificate with which a Shovel calls its source and destination services."""
     return (resource_principal("Shovel", shovel, namespace),)
 
 
 def compaction_names(compaction: str, namespace: str) -> tuple[str, ...]:
-    """Return the principal of a Compaction's runs."""
+    """Return the name in the client certificate of a Compaction's Spark jobs."""
     return (resource_principal("Compaction", compaction, namespace),)

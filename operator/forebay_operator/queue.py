@@ -24,14 +24,17 @@ class Key(NamedTuple):
 
 
 class Depth(IntEnum):
-    """The thoroughness of a reconcile."""
+    """How much work a reconcile does. The levels range from only updating the status to rereading every object."""
 
     OBSERVE = 0
-    """Only poll the pods and update the status."""
+    """The lightest reconcile: it only polls the pods and updates the resource's status."""
     RECONCILE = 1
-    """Read the inputs, and apply whatever differs."""
+    """The normal reconcile: it reads the resource and its dependencies, and applies the objects that have to change."""
     VERIFY = 2
-    """Also reread objects that are not watched, and compare every owned object."""
+    """The most thorough reconcile: it does the normal work, and rereads the objects that no watch covers.
+
+    It compares every object that the operator created with its desired state.
+    """
 
 
 @dataclass(frozen=True)
@@ -39,7 +42,10 @@ class QueueSettings:
     """The queue's delays."""
 
     gather: float = 0.2
-    """Seconds for which a change waits for further changes to the same resource."""
+    """The debounce time in seconds.
+
+    A reconcile is delayed by this much, so that it covers several quick changes to a resource.
+    """
     backoff: BackoffSettings = field(default_factory=lambda: BackoffSettings(first=0.5, max_delay=60.0))
     """Delays between retries of a failing resource."""
 
@@ -63,17 +69,18 @@ class WorkQueue:
         self._waiting: dict[Key, _Entry] = {}
         self._running: dict[Key, Depth] = {}
         self._again: dict[Key, _Entry] = {}
-        """Running resources that were queued again in the meantime."""
+        """The resources that were queued again while they were being reconciled."""
         self._failing: dict[Key, Backoff] = {}
 
     def __len__(self) -> int:
         return len(self._waiting) + len(self._again)
 
     def put(self, key: Key, depth: Depth = Depth.RECONCILE, delay: float | None = None) -> None:
-        """Queue a resource after `delay` seconds, by default the debounce time.
+        """Queue a resource to be reconciled after `delay` seconds, by default the debounce time.
 
-        One that is already queued gets the earlier time and the greater depth. An OBSERVE request does not shorten the
-        backoff of a failing resource.
+        If the resource is already queued, the two requests are merged: the earlier time and the more thorough `depth`
+        apply. As an exception, a status poll (`Depth.OBSERVE`) does not shorten the retry backoff of a failing
+        resource.
         """
         now = self._clock.monotonic()
         due = now + (self._settings.gather if delay is None else delay)
@@ -110,7 +117,10 @@ class WorkQueue:
             self._waiting[key] = again
 
     def wait(self) -> float | None:
-        """Return the seconds until the next resource is due, or None if the queue is empty."""
+        """Return the seconds until the next resource is due, or None if there is none.
+
+        Resources that are being reconciled do not count, even if they were queued again.
+        """
         due = min((entry.due for entry in self._waiting.values()), default=None)
         return None if due is None else max(0.0, due - self._clock.monotonic())
 

@@ -28,22 +28,22 @@ class Image(Model):
 
 
 class Placement(Model):
-    """Default scheduling fields for pods, in Kubernetes' format."""
+    """Default settings that control on which nodes pods are scheduled, in the format of a Kubernetes pod spec."""
 
     node_selector: dict[str, str] = Field(default_factory=dict)
     tolerations: Items[dict[str, Any]] = ()
     affinity: dict[str, Any] = Field(default_factory=dict)
     priority_class_name: str = ""
-    """Empty selects the cluster's default."""
+    """The pods' PriorityClass. Empty selects the cluster's default."""
 
 
 class PodSettings(Placement):
     """Defaults for the pods of services or of managed Valkeys."""
 
     resources: dict[str, Any] = Field(default_factory=dict)
-    """Requests and limits."""
+    """The resource requests and limits of the pods."""
     topology_spread: Items[dict[str, Any]] = ()
-    """Topology spread constraints. A missing `labelSelector` defaults to the pods' own labels."""
+    """Topology spread constraints. A missing `labelSelector` selects all Forebay pods of the same kind."""
     storage_class: str = ""
     """Storage class of new volumes. Empty selects the cluster's default."""
 
@@ -54,11 +54,14 @@ class SparkSettings(Placement):
     image: Image | None = None
     """The image with Spark and Forebay's jobs. If omitted, each Compaction must name one."""
     version: Annotated[str, Text(r"^[0-9]+\.[0-9]+\.[0-9]+$", "a three-part version, e.g. 4.3.0", 20)] = "4.3.0"
-    """The Spark version in that image."""
+    """The version of Spark in the image that `image` names."""
     service_account: Name = "forebay-spark"
     """The service account, in each of `namespaces`, with which drivers create executors."""
     cluster_role: str = "forebay-spark"
-    """The role of drivers in other namespaces, where each Compaction gets its own service account."""
+    """The ClusterRole that Spark drivers get in namespaces that the `namespaces` setting does not list.
+
+    In those namespaces, the operator creates a service account for each Compaction and binds it to this role.
+    """
 
 
 class Monitoring(Model):
@@ -71,14 +74,20 @@ class Monitoring(Model):
 
 
 class NetworkPolicySettings(Model):
-    """Who may reach the ports of services, as the peers of a NetworkPolicy. None keeps the ports open."""
+    """Settings that restrict which sources may connect to the ports of services.
+
+    Each is a list of NetworkPolicy peers. The value None leaves the ports unrestricted.
+    """
 
     clients: Items[dict[str, Any]] | None = None
-    """Those who may reach the client ports that are not exposed."""
+    """The NetworkPolicy peers that may connect to the client ports of services, or None for no restriction.
+
+    It does not apply to ports that are exposed outside the cluster.
+    """
     metrics: Items[dict[str, Any]] | None = None
-    """Those who may reach the health and metrics ports."""
+    """The NetworkPolicy peers that may reach the health and metrics ports, or None for no restriction."""
     operator: Items[dict[str, Any]] = ()
-    """The operator's own pods, which every narrowed port admits."""
+    """The NetworkPolicy peers that select the operator's own pods, which every restricted port admits."""
 
 
 class Settings(Model):
@@ -87,7 +96,10 @@ class Settings(Model):
     namespaces: Items[Namespace] = ()
     """The namespaces whose resources are reconciled and whose Secrets are accessible."""
     cluster_wide: Flag = False
-    """Whether to watch all namespaces, and report NamespaceNotAllowed on resources in unlisted ones."""
+    """Whether to watch resources in all namespaces.
+
+    A resource in a namespace that the operator does not manage then gets the condition reason NamespaceNotAllowed.
+    """
     all_namespaces: Flag = False
     """Whether to reconcile unlisted namespaces too, with cluster-wide access to Secrets."""
     image: Image
@@ -129,7 +141,7 @@ def read_settings(path: Path) -> Settings:
         settings = Settings.model_validate(value, by_name=False)
     except ValidationError as error:
         # Not chained: pydantic's text would say the same again.
-        raise SettingsFileError("\n".join(f"{path}: {each}" for each in violations(error, Settings))) from None
+        raise SettingsFileError("\n".join(f"{path}: {item}" for item in violations(error, Settings))) from None
     if not settings.namespaces and not settings.all_namespaces:
         raise SettingsFileError(f"{path}: namespaces: is empty; list the namespaces to reconcile")
     return settings

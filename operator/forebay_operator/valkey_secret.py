@@ -3,11 +3,11 @@
 from enum import StrEnum
 
 URL, PASSWORD, VALKEY_CONF = "url", "password", "valkey.conf"
-"""The keys for clients, the operator and the server, respectively."""
+"""The keys of a managed Valkey's Secret: the clients' URL, the password, and the server's configuration file."""
 
 
 class Transport(StrEnum):
-    """How clients reach the server. The value is the scheme of the URL."""
+    """The way in which clients connect to the Valkey, with or without TLS. The value is the URL scheme."""
 
     PLAIN = "redis"
     TLS = "rediss"

@@ -12,9 +12,9 @@ from forebay_operator.metrics import Metrics
 from forebay_operator.queue import Depth, Key, WorkQueue
 
 WORKERS = 16
-"""Concurrent reconciles. They mostly wait for I/O, and an unreachable pod must not block the others."""
+"""Maximum number of concurrent reconciles. They mostly wait for I/O, and an unreachable pod must not block the rest."""
 RECONCILE_TIMEOUT = 300.0
-"""Seconds. Every request has its own timeout; this one guards against bugs."""
+"""Timeout in seconds for one reconcile. Every request has its own timeout, so this one only guards against bugs."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -24,11 +24,14 @@ class Outcome(StrEnum):
 
     OK = "ok"
     FAULT = "fault"
-    """The resource is blocked by a problem that its conditions report."""
+    """The reconcile could not finish because of a problem with the resource.
+
+    The resource's status conditions describe the problem.
+    """
 
 
 Reconcile = Callable[[Key, Depth], Awaitable[Outcome]]
-"""Reconciles one resource. An exception causes a retry with backoff."""
+"""A function that reconciles one resource. An exception causes a retry with backoff."""
 
 
 class Workers:

@@ -25,14 +25,21 @@ INTRODUCTION_PERIOD = timedelta(days=1)
 
 @dataclass(frozen=True)
 class Authority:
-    """A namespace's CA: its current, upcoming and former signers."""
+    """The certificate authority (CA) of one namespace.
+
+    It has the key pair that signs certificates now. During a rotation, it also has the next key pair or the previous CA
+    certificates.
+    """
 
     namespace: str
     signer: Signer
     upcoming: Signer | None = None
-    """Starts signing a day after it was created."""
+    """The next signer during a rotation, which starts signing a day after it was created."""
     former: tuple[x509.Certificate, ...] = ()
-    """Earlier CA certificates, trusted until everything they signed has expired."""
+    """The CA certificates that were replaced by rotation.
+
+    They stay trusted until every certificate that they signed has expired.
+    """
 
     @classmethod
     def make(cls, namespace: str, now: datetime) -> Self:
@@ -53,7 +60,7 @@ class Authority:
             # Not chained: the cause may quote key material.
             raise AuthorityError(namespace, type(error).__name__) from None
         ours = {signer.certificate, upcoming.certificate if upcoming else None}
-        return cls(namespace, signer, upcoming, tuple(each for each in bundle if each not in ours))
+        return cls(namespace, signer, upcoming, tuple(cert for cert in bundle if cert not in ours))
 
     def check(self, now: datetime) -> None:
         """Raise `AuthorityError` if the CA is not valid yet, which can happen after a clock error."""
@@ -73,7 +80,7 @@ class Authority:
     @property
     def bundle(self) -> bytes:
         """The PEM bundle of all currently trusted CA certificates."""
-        return b"".join(each.public_bytes(Encoding.PEM) for each in self._trusted)
+        return b"".join(cert.public_bytes(Encoding.PEM) for cert in self._trusted)
 
     @property
     def _trusted(self) -> list[x509.Certificate]:

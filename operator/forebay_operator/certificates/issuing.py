@@ -13,7 +13,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 AUTHORITY_LIFETIME = timedelta(days=3650)
 LEAF_LIFETIME = timedelta(days=90)
 CLOCK_SKEW = timedelta(minutes=5)
-"""Certificates are backdated by this much, to tolerate clock differences."""
+"""Time by which certificates are backdated, to tolerate clock differences."""
 
 
 class Signer(NamedTuple):
@@ -34,7 +34,11 @@ class Signer(NamedTuple):
 
 
 def new_signer(namespace: str, now: datetime) -> Signer:
-    """Create a self-signed CA. Each has a unique subject, so that a chain resolves to exactly one."""
+    """Create a self-signed CA.
+
+    Its subject has the namespace and the creation time, cut to 64 characters. The time is there so that a chain
+    resolves to exactly one CA.
+    """
     key = generate_private_key(SECP256R1())
     name = _subject(f"Forebay {namespace} {now:%Y-%m-%d %H:%M}"[:64])
     certificate = (

@@ -30,9 +30,10 @@ def renewed(
     *,
     server_only: bool = False,
 ) -> Certificates:
-    """Return the certificates to use now; the same object if nothing has to change.
+    """Return valid certificates for the DNS `names`, issuing new ones if `current` is missing or due for renewal.
 
-    `trusted` is the PEM bundle to trust, if that is more than the CA's own.
+    If nothing has to change, `current` itself is returned. `trusted` is the PEM bundle of the CAs to trust. It defaults
+    to the bundle of `authority`.
     """
     bundle = trusted or authority.bundle
     if current is None or needs_renewal(current.chain, authority, names, now):

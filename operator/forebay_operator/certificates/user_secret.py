@@ -42,9 +42,11 @@ def external_pem(data: Mapping[str, bytes]) -> bytes:
 
 
 def _authorities(data: Mapping[str, bytes]) -> bytes:
-    """Return the stated CAs, or else the certificate if it is self-signed.
+    """Return the CA certificates to trust for a TLS Secret that the user provided.
 
-    An issuer in the chain is not trusted unasked, because that would admit all its clients.
+    That is the Secret's CA bundle. If there is none, it is the Secret's own certificate, provided that it is
+    self-signed. An issuer that merely appears in the certificate chain is not trusted, because the service would then
+    accept every client certificate from that issuer.
     """
     if data.get(AUTHORITIES, b"").strip():
         return data[AUTHORITIES]

@@ -18,16 +18,18 @@ KEPT_JOBS = 3
 
 
 class BackupHealth(NamedTuple):
-    """What the metrics say about a ScheduledBackup."""
+    """The state of a ScheduledBackup that its metrics report: whether it is overdue, and its latest backup."""
 
     overdue: bool
     last: LastBackup | None
 
 
 def due_run(backup: Body, schedule: Schedule, runs: Sequence[Run], now: datetime) -> Run | None:
-    """Return the run to start now, if any. Times that were missed, or passed during a run, make one run together.
+    """Return the backup run that should start now, or None.
 
-    Its name depends only on its causes, so an operator that restarts never starts it twice.
+    If several scheduled times were missed, or passed while another backup was running, a single run makes up for all of
+    them. The run's name is a hash of what caused it, such as the scheduled time. A restarted operator computes the same
+    name, and so does not start the backup twice.
     """
     metadata, scheduled = backup["metadata"], schedule.last(now)
     causes = metadata["uid"], metadata["generation"], scheduled, (metadata.get("annotations") or {}).get(BACKUP_NOW)
@@ -60,5 +62,5 @@ def overdue_at(backup: Body, spec: ScheduledBackupSpec, schedule: Schedule, last
 
 
 def old_runs(runs: Sequence[Run]) -> list[Run]:
-    """Return the finished runs whose Jobs are no longer kept for inspection."""
+    """Return the finished backup runs whose Jobs should be deleted. The newest `KEPT_JOBS` are kept for inspection."""
     return [run for run in newest_first(runs) if run.state.is_final][KEPT_JOBS:]

@@ -13,7 +13,10 @@ from forebay_operator.compactions.run import Run, newest_first
 STATUS_PORT = 7690
 """The port on which the driver serves its status."""
 REPORT_TIMEOUT = timedelta(minutes=5)
-"""Time after which a running driver that does not answer is reported."""
+"""Time for which a running Spark driver may fail to answer status requests.
+
+After that, its Compaction gets the Degraded condition.
+"""
 
 
 @dataclass(frozen=True)
@@ -22,15 +25,19 @@ class DriverReport:
 
     run: str
     answered: datetime
-    """The time of its last answer, or of the first attempt."""
+    """The time of the driver's last response, or of the first poll if it has never responded."""
     progress: ArchiveProgress | None = None
-    """None until the job has finished a round."""
+    """The archive progress that the Spark driver reported, or None until the job has polled its queues once."""
     problem: str = ""
-    """Why the last attempt failed."""
+    """The reason why the last poll failed, or empty."""
 
 
 def restart_time(runs: Sequence[Run], generation: int) -> datetime | None:
-    """Return when the last run of this generation is restarted; None if there is none, or it is still active."""
+    """Return the time at which to restart the job of a continuous archive after it has exited.
+
+    The delay grows with the number of consecutive short-lived runs. Only runs of the given spec `generation` count.
+    Return None if there is no such run, or if the latest one is still active.
+    """
     own = newest_first(run for run in runs if run.generation == generation)
     if not own or own[0].ended is None:
         return None
@@ -44,13 +51,14 @@ def merge_progress(
     reported: ArchiveProgress | None,
     depths: Mapping[tuple[str, str], int],
 ) -> ArchiveProgress:
-    """Combine the job's report with what is known without it.
+    """Compute the progress of a continuous archive, for each queue that it archives.
 
-    The lag is the queue's depth according to its Store, by Store and queue name, so it keeps growing while the job is
-    down or stuck. The time of the last commit outlives the run.
+    The result starts from the progress that the Spark job `reported`. A queue's lag is taken from `depths`, the number
+    of messages that the Store reports, by Store and queue name. The lag therefore keeps growing while the job is down
+    or stuck. If the job reports no time of its last commit, the time in `previous` is kept.
     """
     before, now = (
-        {(each.store, each.queue): each for each in (source.queues if source else ())}
+        {(entry.store, entry.queue): entry for entry in (source.queues if source else ())}
         for source in (previous, reported)
     )
     queues = []

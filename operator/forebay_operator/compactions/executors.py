@@ -1,4 +1,4 @@
-"""Tracks for how long a running driver has had no executor that works for it."""
+"""Tracks how long a running Spark driver has been waiting for a registered executor."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -11,15 +11,25 @@ CONTAINER = "spark-kubernetes-executor"
 
 @dataclass(frozen=True)
 class ExecutorWait:
-    """The times since which a driver has lacked executors. Both are None while it does not."""
+    """Records since when a Spark driver has been waiting for executors.
+
+    Both fields are None while the driver is not waiting.
+    """
 
     missing_since: datetime | None = None
-    """It has had no executor pod."""
+    """The time since which the driver has had no executor pod."""
     unregistered_since: datetime | None = None
-    """An executor has started, and none has registered. Replacing an executor that gave up does not reset this."""
+    """The time since which executor pods have been running although none has registered with the driver.
+
+    Replacing an executor does not reset it.
+    """
 
     def updated(self, executors: Sequence[Body], now: datetime, *, is_static: bool) -> "ExecutorWait":
-        """Return the wait, given the unfinished executor pods. A static run needs executors at all times."""
+        """Return an updated record of how long a Spark driver has been waiting for executors.
+
+        `executors` are the executor pods that have not finished. Having none counts as waiting only if `is_static`,
+        that is, if the run does not use Spark's dynamic allocation.
+        """
         if not executors:
             return ExecutorWait(self.missing_since or now, self.unregistered_since) if is_static else ExecutorWait()
         started = [status for pod in executors if (status := _running_container(pod))]
@@ -31,4 +41,4 @@ class ExecutorWait:
 
 def _running_container(pod: Body) -> Body | None:
     statuses = pod.get("status", {}).get("containerStatuses", ())
-    return next((each for each in statuses if each.get("name") == CONTAINER and "running" in each["state"]), None)
+    return next((one for one in statuses if one.get("name") == CONTAINER and "running" in one["state"]), None)

@@ -6,19 +6,27 @@ from forebay_operator.body import Body
 from forebay_operator.compactions.run import parse_optional_time
 
 TERMINATION_MARGIN = timedelta(seconds=30)
-"""Time past a pod's grace period in which a working kubelet reports its end."""
+"""Time after a pod's grace period within which a working kubelet reports its termination."""
 SILENCE = timedelta(minutes=5)
-"""Time for which a pod's node may be unreachable, as with the default tolerations."""
+"""Time for which a node may be unreachable before its pods count as lost, as with the default tolerations."""
 
 
 def is_lost(pod: Body, now: datetime) -> bool:
-    """Return whether an unfinished pod has outlasted its deletion, or its node has been silent for too long."""
+    """Return whether an unfinished pod should be considered lost together with its node.
+
+    That is the case if the pod still exists well after its deletion should have finished, or if its node has not
+    reported for the time `SILENCE`.
+    """
     silent = silent_since(pod)
     return _outlasts_deletion(pod, now) or (silent is not None and now >= silent + SILENCE)
 
 
 def silent_node(pod: Body, now: datetime) -> str:
-    """Return the node of an unfinished pod if it has stopped reporting, however recently; otherwise an empty string."""
+    """Return the name of an unfinished pod's node if that node has stopped reporting to Kubernetes.
+
+    No minimum duration of the outage applies. The node is also returned if the pod still exists well after its deletion
+    should have finished. Otherwise, return an empty string.
+    """
     is_finished = pod.get("status", {}).get("phase") in ("Succeeded", "Failed")
     if is_finished or not (silent_since(pod) or _outlasts_deletion(pod, now)):
         return ""
@@ -32,8 +40,11 @@ def _outlasts_deletion(pod: Body, now: datetime) -> bool:
 
 
 def silent_since(pod: Body) -> datetime | None:
-    """Return when the node controller marked the pod unready. Unlike a kubelet, it leaves ContainersReady alone."""
-    conditions = {each["type"]: each for each in pod.get("status", {}).get("conditions", ())}
+    """Return when the node controller marked the pod unready because its node stopped reporting, or None.
+
+    Unlike a kubelet, the node controller leaves the condition ContainersReady true.
+    """
+    conditions = {condition["type"]: condition for condition in pod.get("status", {}).get("conditions", ())}
     ready, containers = conditions.get("Ready", {}), conditions.get("ContainersReady", {})
     if ready.get("status") != "False" or containers.get("status") != "True":
         return None

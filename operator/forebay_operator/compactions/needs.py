@@ -22,16 +22,19 @@ _EPHEMERAL = (*(path for _, path in SCRATCH), "/dev/shm")  # noqa: S108 only com
 
 
 def min_overhead(spec: CompactionSpec) -> int | None:
-    """Return the minimum bytes that a pod needs beside the Java heap, or None if Spark's default is enough.
+    """Return the minimum bytes that a Spark pod needs outside the Java heap, or None for Spark's default.
 
-    A data source that calls a service runs in further Python processes, each of which loads Arrow and gRPC. So does
-    a backfill.
+    A job that calls a Forebay service, and a backfill job, need more than the default. They start additional Python
+    processes, each of which loads Arrow and gRPC.
     """
     return GIBIBYTE if called_methods(spec) or spec.job is Job.BACKFILL else None
 
 
 def overhead_of(heap: int, minimum: int) -> int:
-    """Return the bytes that Spark requests beside the Java heap of a Python job."""
+    """Return Spark's memory overhead for a PySpark pod, in bytes.
+
+    It is 40% of the Java heap, but at least `minimum`.
+    """
     return max(minimum, heap * 2 // 5 // MEBIBYTE * MEBIBYTE)
 
 
@@ -55,9 +58,10 @@ def called_methods(spec: CompactionSpec) -> list[str]:
 
 
 def location_problem(spec: CompactionSpec) -> str:
-    """Return why the location of a job's Parquet files cannot be used, or an empty string.
+    """Return why a job cannot use the configured location for its Parquet files, or an empty string.
 
-    Files on a pod's own disk would be deleted with the pod, after their source was removed from the queue or log.
+    For example, a pod's own disk is refused. The job removes messages from the queue or log after it has written them,
+    so they would be lost when the pod is deleted.
     """
     field = "spec.replay.input" if spec.replay else "spec.output"
     uri = spec.location

@@ -38,9 +38,12 @@ _STATES = {
 }
 """Run states by the `applicationState` of a SparkApplication."""
 _OPERATOR_STATES = (State.OVERDUE, State.CANCELLED)
-"""States that the operator sets itself. They override whatever the object reports until it is deleted."""
+"""The run states that the operator sets itself. They override whatever the Job or SparkApplication reports."""
 _STOPPED = re.compile(r"driver pod not found|exit code 143\b|driver container failed with ExitCode: 143\b")
-"""Matches the cause for a driver whose pod is gone, or that received SIGTERM before the job could handle it."""
+"""Matches the failure messages which mean that a Spark driver was stopped from outside.
+
+Either its pod is gone, or SIGTERM killed it before the job could handle the signal (exit code 143).
+"""
 
 
 def observe_run(body: Body, drivers: Sequence[Body], known: Run | None, now: datetime) -> Run:
@@ -60,7 +63,10 @@ def observe_run(body: Body, drivers: Sequence[Body], known: Run | None, now: dat
 
 
 def must_be_deleted(body: Body, known: Run | None) -> bool:
-    """Return whether the operator has ended a run whose object is still active."""
+    """Return whether a run's Job or SparkApplication must be deleted to stop it.
+
+    That is the case if the operator has marked the run as cancelled or overdue, but the object is still active.
+    """
     return known is not None and known.state in _OPERATOR_STATES and not _READERS[body["kind"]](body).state.is_final
 
 
@@ -79,7 +85,10 @@ def finalize_deleted(known: Run, now: datetime) -> Run:
 
 
 def _with_report(run: Run, report: Report | None, known: Run | None) -> Run:
-    """Add the driver's report, or the recorded one if the driver pod has been deleted."""
+    """Return `run` with the statistics and failures from its Spark driver's report.
+
+    If the driver pod is gone, take them from `known`, which is the run as recorded in the status.
+    """
     if report:
         message = report.cause or run.message
         return replace(run, **_results(report), message=message)
@@ -90,7 +99,7 @@ def _with_report(run: Run, report: Report | None, known: Run | None) -> Run:
 
 
 def _results(source: Report | Run) -> dict[str, Any]:
-    """Return the fields that the job itself reports."""
+    """Return the statistics and the failures that a Spark job reported, as keyword arguments for a `Run`."""
     return {name: getattr(source, name) for name in ("figures", "failures", "failures_left")}
 
 
@@ -126,7 +135,7 @@ def _from_application(body: Body) -> Run:
 
 def _from_job(body: Body) -> Run:
     status = body.get("status") or {}
-    conditions = {each["type"]: each for each in status.get("conditions", ()) if each["status"] == "True"}
+    conditions = {entry["type"]: entry for entry in status.get("conditions", ()) if entry["status"] == "True"}
     end = conditions.get("Complete") or conditions.get("Failed") or {}
     attempts = sum(int(status.get(field) or 0) for field in ("active", "succeeded", "failed"))
     run = _base(body, _job_state(status, conditions), str(end.get("message") or ""), attempts)

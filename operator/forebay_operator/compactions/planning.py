@@ -1,18 +1,22 @@
-"""Decides whether a Compaction starts a run, ends runs, or does nothing.
+"""Decides whether to start or stop a run (one execution of the Spark job) of a Compaction.
 
-The first case that applies decides:
+The first rule that applies decides:
 
-- A continuous archive keeps one run of the current spec. The next starts only when the previous driver is gone.
-- A run past its deadline is ended.
-- A run that has not started is cancelled if the spec has changed, because the change may be what lets it start. It is
-  owed, and starts again with the new spec, unless a threshold started it: the new threshold may not be reached. A
-  suspended Compaction keeps the run, because none would replace it.
-- A run is due by the schedule, by the threshold, or, without either, once for each spec. Of several missed scheduled
-  times, only the last one counts.
-- A run that is due while another is active is skipped, or replaces it if `concurrency` says so. A threshold never
-  replaces a run, because it usually stays reached until that run has finished.
-- If no run is due and the Spill needs packing, the threshold starts a run that only packs. Since that run applies no
-  limits, it causes no other run to be skipped, and its gap delays none that applies them.
+- A continuous archive keeps one run with the current spec. A new run starts only after the previous run's driver
+  pod is gone.
+- A run that has exceeded its deadline is stopped.
+- If the spec changes while a run is still waiting to start, the run is cancelled and created again, because the new
+  spec may fix what blocked it. A run that the threshold triggered is not created again, since the threshold may have
+  changed. A suspended Compaction keeps the waiting run.
+- A run is due when a scheduled time arrives or the size or message threshold is reached. If several scheduled times
+  were missed, only the last one counts. A Compaction without a schedule or threshold runs once for each version of its
+  spec.
+- If a run is due while another is active, `spec.concurrency` decides whether the new run is skipped or replaces the
+  active one. A threshold never replaces a run, because the backlog usually stays above the threshold until that run has
+  finished.
+- If no run is due but backlogs in the Spill (the Redis overflow store) need compressing, a pack-only run starts. It
+  compresses entries but does not enforce the age and size limits. For that reason, it causes no regular run to be
+  skipped, and the minimum time between runs does not make a run that enforces limits wait for it.
 """
 
 from collections.abc import Container, Sequence
@@ -25,13 +29,22 @@ from forebay_operator.compactions.run import Run, State, Trigger, newest_first
 from forebay_operator.compactions.schedule import Schedule
 
 PICKUP_TIMEOUT = timedelta(minutes=2)
-"""Time after which a pending run is reported as not picked up."""
+"""Time for which a run may wait for a controller to start its Job or SparkApplication.
+
+After that, the Compaction's status reports the delay.
+"""
 
 DEADLINE_GRACE = timedelta(minutes=1)
-"""Time past the deadline in which Kubernetes can fail a Job itself, which keeps the Job for inspection."""
+"""Extra time after a run's deadline before the operator stops the run.
+
+This lets Kubernetes enforce the deadline first. Kubernetes keeps the failed Job, so that users can inspect it.
+"""
 
 SUPERSEDED = "replaced before it started, because the spec changed"
-"""The message of a cancelled run that is still owed. It is the only record of that, so it must not change."""
+"""The status message of a run that was cancelled before it started, because the spec changed.
+
+The operator compares messages with this text to find the runs that it must start again. Do not change the text.
+"""
 
 
 @dataclass(frozen=True)
@@ -42,19 +55,26 @@ class PlanInput:
     generation: int
     runs: Sequence[Run]
     lingering: bool
-    """Whether a driver is still running although its run has ended or was deleted."""
+    """Whether a Spark driver pod is still running although its run has already ended or was deleted."""
     schedule: Schedule | None
-    """None if there is no schedule or the Compaction is suspended."""
+    """The Compaction's schedule, or None if it has none or is suspended."""
     until: datetime
-    """Scheduled times up to this one have been handled."""
+    """The point up to which the cron schedule has been processed. Only later scheduled times can start a run."""
     size: int
-    """Bytes that a run can reduce in one backlog, or bytes in the largest archived queue."""
+    """The current size in bytes, which is compared with the Compaction's `threshold.size`.
+
+    For a Spill, it is the size of the largest backlog that a run could shrink. For an archive job, it is the size of
+    the largest queue to archive.
+    """
     messages: int = 0
-    """Ready messages in the deepest archived queue."""
+    """The largest number of messages that wait for delivery in any one of the queues to archive."""
     waiting: Container[str] = ()
-    """The names of the active runs that have not started."""
+    """The names of the unfinished runs that are still waiting for their Spark driver or their first executor."""
     needs_packing: bool = False
-    """Whether the Spill is filling or a durable subscription has grown, and packing is expected to help."""
+    """Whether a run should start just to compress backlog entries in the Spill (the Redis overflow store).
+
+    That is the case if the Spill is nearly full, or if the backlog of a durable subscription has reached the threshold.
+    """
 
     @property
     def active(self) -> list[Run]:
@@ -67,13 +87,19 @@ class Decision:
     """The actions to take for a Compaction."""
 
     until: datetime
-    """The new value of `PlanInput.until`."""
+    """The point up to which the cron schedule counts as processed after this decision.
+
+    Only later scheduled times can start a run.
+    """
     start: tuple[Trigger, datetime] | None = None
     """The trigger and due time of the run to start."""
     ends: tuple[tuple[Run, State, str], ...] = ()
     """The runs to end, each with its final state and a message."""
     pack_only: bool = False
-    """Whether the run to start leaves out the limits."""
+    """Whether the new run only packs the Spill's backlog entries into blocks.
+
+    Such a run does not apply the age and size limits.
+    """
 
     def acts(self, inputs: PlanInput) -> bool:
         """Return whether the decision changes anything."""
@@ -81,7 +107,7 @@ class Decision:
 
 
 def decide(inputs: PlanInput, now: datetime) -> Decision:
-    """Return the actions that are due now."""
+    """Decide whether a Compaction should start a run now, and which of its active runs should be stopped."""
     if inputs.spec.is_continuous or any(run.trigger is Trigger.CONTINUOUS for run in inputs.active):
         return _decide_continuous(inputs, now)
     late = [run for run in inputs.active if is_overdue(inputs.spec, run, now)]
@@ -102,7 +128,7 @@ def decide(inputs: PlanInput, now: datetime) -> Decision:
 
 
 def _decide_packing(inputs: PlanInput, now: datetime) -> Decision:
-    """Start a run that only packs if the Spill needs it."""
+    """Decide whether to start a run that only packs the Spill's backlog entries into blocks, and applies no limits."""
     threshold = inputs.spec.threshold
     may_start = not (inputs.spec.suspend or inputs.active or inputs.lingering)
     if threshold and inputs.needs_packing and may_start and _has_passed(threshold.gap, inputs.runs, now):
@@ -111,7 +137,10 @@ def _decide_packing(inputs: PlanInput, now: datetime) -> Decision:
 
 
 def _decide_continuous(inputs: PlanInput, now: datetime) -> Decision:
-    """Keep one run of the current spec active. It starts only once the driver of the previous one is gone."""
+    """Decide how to keep a continuous archive running with the latest spec.
+
+    A run with an older spec is cancelled. A new run starts only after the previous Spark driver is gone.
+    """
     if outdated := [run for run in inputs.active if run.generation != inputs.generation]:
         message = "stopped by spec.suspend" if inputs.spec.suspend else "stopped because the spec changed"
         return Decision(inputs.until, ends=tuple((run, State.CANCELLED, message) for run in outdated))
@@ -122,7 +151,10 @@ def _decide_continuous(inputs: PlanInput, now: datetime) -> Decision:
 
 
 def _resolve_overlap(inputs: PlanInput, trigger: Trigger, until: datetime) -> Decision:
-    """Apply the concurrency policy to a run that is due while another is active."""
+    """Decide what to do when a new run is due while an earlier run is still active.
+
+    Depending on `spec.concurrency`, the earlier run is cancelled, or the new run is skipped or delayed.
+    """
     if inputs.spec.concurrency is Concurrency.REPLACE and trigger is not Trigger.THRESHOLD:
         # The scheduled time stays due, so the next run starts once this one's pods are gone.
         ends = tuple((run, State.CANCELLED, "replaced by the next run") for run in inputs.active)
@@ -133,7 +165,10 @@ def _resolve_overlap(inputs: PlanInput, trigger: Trigger, until: datetime) -> De
 
 
 def _due_run(inputs: PlanInput, now: datetime) -> tuple[Trigger, datetime] | None:
-    """Return the trigger and due time of the run that should start, if any."""
+    """Return why a Compaction should start a new run, and the time at which that run became due.
+
+    Return None if no run is due.
+    """
     spec = inputs.spec
     if spec.suspend:
         return None
@@ -149,7 +184,11 @@ def _due_run(inputs: PlanInput, now: datetime) -> tuple[Trigger, datetime] | Non
 
 
 def _owed_run(runs: Sequence[Run]) -> Run | None:
-    """Return the superseded run that has no successor yet. A threshold is checked again instead, as it may differ."""
+    """Return the latest run if a spec change cancelled it, so that it can be repeated with the new spec.
+
+    Return None otherwise. A run started by `spec.threshold` is never returned, because the threshold may have changed
+    and is checked again.
+    """
     last = max(runs, key=lambda run: (run.generation, run.created), default=None)
     return last if last and last.message == SUPERSEDED and last.trigger is not Trigger.THRESHOLD else None
 

@@ -8,11 +8,17 @@ from typing import Any
 
 MAX_CAUSE_LENGTH = 600
 CAUSE_LINES = 3
-"""Number of trailing log lines, or leading failures, quoted as the cause."""
+"""Number of entries quoted in the error message of a failed Spark job.
+
+They are the first failures that the job reported, or else the last lines of its log.
+"""
 MAX_FAILURES = 100
-"""Number of failures that are recorded individually."""
+"""Maximum number of failure messages that are kept for one Spark job. Failures beyond this limit are only counted."""
 EXECUTORS_FAILED = 11
-"""Spark's exit code after too many executor failures. The end of the log does not have their cause."""
+"""The exit code of a Spark driver after too many executors have failed.
+
+In that case, the last lines of the driver's log do not show why they failed.
+"""
 _LOG_NOISE = re.compile(r"^\d\d/\d\d/\d\d \d\d:\d\d:\d\d (INFO|WARN) |^WARNING: ")
 """Matches Spark log lines that never explain a failure."""
 _EXCEPTION = re.compile(r'(?:Exception in thread "[^"]{0,100}"|Caused by:) (.+)')
@@ -20,14 +26,17 @@ _EXCEPTION = re.compile(r'(?:Exception in thread "[^"]{0,100}"|Caused by:) (.+)'
 
 @dataclass(frozen=True)
 class Report:
-    """The result of one driver."""
+    """The outcome of a Spark job, as read from the termination message of its driver pod."""
 
     figures: Mapping[str, Any] = field(default_factory=dict)
     """The job's statistics; empty if it reported none."""
     failures: tuple[str, ...] = ()
-    """The items that a partly failed job did not process, each with the reason."""
+    """The error messages of a partly failed Spark job.
+
+    Each names something that the job could not process, such as a backlog or a file, and gives the reason.
+    """
     failures_left: int = 0
-    """Number of further failures that are not listed."""
+    """The number of failures that were left out of `failures` to keep that list short."""
     cause: str = ""
     """The reason for the failure; empty on success."""
 
@@ -50,7 +59,7 @@ def read_report(pod: Mapping[str, Any]) -> Report | None:
 
 def application_cause(message: str) -> str:
     """Return the cause in a SparkApplication's `errorMessage`, which can hold all that spark-submit has logged."""
-    exceptions = [each.strip() for each in _EXCEPTION.findall(message)]
+    exceptions = [text.strip() for text in _EXCEPTION.findall(message)]
     # A client's outer exception often says only that a request has failed.
     cause = exceptions[-1] if exceptions else "; ".join(_last_lines(message))
     return cause[:MAX_CAUSE_LENGTH]
@@ -62,7 +71,7 @@ def _read(terminated: Mapping[str, Any]) -> Report:
     figures = result.get("figures", {})
     if not terminated.get("exitCode"):
         return Report(figures)
-    reported = tuple(str(each) for each in result.get("failures", ()))
+    reported = tuple(str(failure) for failure in result.get("failures", ()))
     failures = reported[:MAX_FAILURES]
     left = int(result.get("failuresLeft", 0)) + len(reported) - len(failures)
     lines = _summarize(failures, left) if result else _last_lines(message)

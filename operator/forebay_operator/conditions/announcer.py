@@ -17,7 +17,10 @@ SUMMARY_FIELDS = ("peers", "torrents", "forwarders", "queued", "fill")
 
 
 def announcer_summary(announcer: Body, views: Sequence["PodView"]) -> Body:
-    """Return the swarm, forwarder and queue fields; the previous ones while the pod is unconfigured."""
+    """Return an Announcer's status fields about its peers, torrents, forwarders and job queue.
+
+    If its pod reports no such data, return the values from the existing status.
+    """
     reported = next(((view.queue, view.forwarders) for view in reachable_pods(views) if view.queue), None)
     if reported is None:
         return previous_fields(announcer, SUMMARY_FIELDS)
@@ -33,7 +36,7 @@ def announcer_summary(announcer: Body, views: Sequence["PodView"]) -> Body:
 
 def forwarders_text(forwarders: Sequence[announcer_pb2.Forwarder]) -> str:
     """Return enabled and total forwarders, e.g. `2/3`."""
-    enabled = sum(each.condition == announcer_pb2.FORWARDER_CONDITION_ENABLED for each in forwarders)
+    enabled = sum(forwarder.condition == announcer_pb2.FORWARDER_CONDITION_ENABLED for forwarder in forwarders)
     return f"{enabled}/{len(forwarders)}"
 
 

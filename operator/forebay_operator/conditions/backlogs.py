@@ -1,4 +1,8 @@
-"""The backlogs that outlive their reader: queues that an archive has claimed, and durable subscriptions."""
+"""Detects backlogs that a service still keeps for a reader that is gone.
+
+Such a backlog is either a Store queue that an archive job has reserved for itself, or a durable subscription of a
+ConduitNode.
+"""
 
 import shlex
 from collections.abc import Callable, Mapping, Sequence
@@ -16,20 +20,32 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class BacklogKind:
-    """How the backlogs of one service kind appear in a pod's view. A `source` is the name of one backlog."""
+    """The functions that find one kind of backlog in the status that a pod reports.
+
+    A backlog is either a Store queue or a durable subscription. Its name is passed in arguments called `source`.
+    """
 
     reader: str
-    """The kind of resource that reads them."""
+    """The kind of resource that reads these backlogs, such as Compaction or Shovel."""
     held: Callable[["PodView"], Mapping[str, bool]]
-    """Returns, for each source whose state the pod knows, whether it is kept for a reader."""
+    """A function that lists the queues or subscriptions in a pod's status.
+
+    It maps each name to whether the pod is keeping the messages for a reader, such as an archive job.
+    """
     lacks: Callable[["PodView", str], bool]
-    """Returns whether the pod shows that a source outside `held` does not exist."""
+    """A function that returns whether a pod's status proves that a queue or subscription does not exist.
+
+    It is called only for names that are missing from the result of the `held` function.
+    """
     abandoned: Callable[[Body, "PodView", str, str], Degradation | None]
-    """Describes a held source, given the service, the view, the source and its former reader."""
+    """A function that builds the warning about a queue or subscription whose reader is gone.
+
+    Its arguments are the service, the pod's status, the name of the queue or subscription, and the name of the reader.
+    """
 
 
 def subscription_source(pod: str, subscription: str) -> str:
-    """Return the name of a subscription among those of all pods."""
+    """Return `POD/SUBSCRIPTION`, which identifies a durable subscription across all pods of a ConduitNode."""
     return f"{pod}/{subscription}"
 
 
@@ -39,7 +55,11 @@ def _claims(view: "PodView") -> dict[str, bool]:
 
 
 def _lacks_queue(view: "PodView", source: str) -> bool:
-    """Return whether a queue is gone. A mirror lists none, and one that is not running does not show its claim."""
+    """Return whether a Store pod's status proves that the queue named `source` does not exist.
+
+    The status of a mirror (a standby replica) lists no queues at all, so it proves nothing. A queue that is listed but
+    not running still exists.
+    """
     return bool(view.queues) and source not in view.queue_summary.by_name
 
 
@@ -56,7 +76,7 @@ def _abandoned_claim(store: Body, view: "PodView", source: str, reader: str) -> 
 
 
 def _subscriptions(view: "PodView") -> dict[str, bool]:
-    return {subscription_source(view.name, each.name): True for each in view.subscriptions or ()}
+    return {subscription_source(view.name, entry.name): True for entry in view.subscriptions or ()}
 
 
 def _lacks_subscription(view: "PodView", source: str) -> bool:
@@ -64,7 +84,7 @@ def _lacks_subscription(view: "PodView", source: str) -> bool:
 
 
 def _abandoned_subscription(node: Body, view: "PodView", source: str, reader: str) -> Degradation | None:
-    found = next(each for each in view.subscriptions or () if subscription_source(view.name, each.name) == source)
+    found = next(entry for entry in view.subscriptions or () if subscription_source(view.name, entry.name) == source)
     if found.consumed:
         return None
     message = (
@@ -81,7 +101,11 @@ BACKLOG_KINDS = {
 
 
 def has_ended(kind: BacklogKind, views: Sequence["PodView"], held: Mapping[str, bool], source: str) -> bool:
-    """Return whether a backlog is known to be released or deleted. `held` combines that of all views."""
+    """Return whether the queue or subscription `source` is known to be no longer kept for a reader.
+
+    That is the case if the reader has released it, or if it was deleted. `held` maps the name of each queue or
+    subscription that the pods report to whether it is still kept for a reader.
+    """
     if source in held:
         return not held[source]
     return any(kind.lacks(view, source) for view in views)

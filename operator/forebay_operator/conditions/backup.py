@@ -23,9 +23,12 @@ class ObservedBackup:
     runs: list[Run]
     spec: ScheduledBackupSpec | None = None
     schedule: Schedule | None = None
-    """Like `spec`, None until it has been validated."""
+    """The parsed schedule, or None until it has been validated."""
     issue: ResourceIssue | None = None
-    """What keeps runs, or the pod of the active one, from starting."""
+    """The problem that prevents a backup from starting, or None.
+
+    It may concern the ScheduledBackup itself or the pod of its active run.
+    """
 
     def due(self, now: datetime) -> Run | None:
         """Return the run to start now, if any."""
@@ -34,7 +37,10 @@ class ObservedBackup:
         return due_run(self.body, self.schedule, self.runs, now)
 
     def health(self, now: datetime) -> BackupHealth:
-        """Return the latest backup and whether another is overdue, as it always is with an unusable spec."""
+        """Return the latest backup, and whether the next backup is overdue.
+
+        If the spec or its schedule is invalid, the next backup always counts as overdue.
+        """
         last = last_backup(self.body, self.runs)
         if self.spec is None or self.schedule is None:
             return BackupHealth(True, last)
@@ -61,7 +67,10 @@ def backup_status(observed: ObservedBackup, now: datetime) -> Body:
 
 
 def _ready(observed: ObservedBackup, runs: list[Run], health: BackupHealth) -> ConditionState:
-    """Return Ready, which is True once the current spec has produced a backup. `runs` is newest first."""
+    """Compute the Ready condition of a ScheduledBackup.
+
+    It becomes True once a backup with the current spec has succeeded. `runs` must be sorted with the newest first.
+    """
     if observed.issue:
         return ConditionState(FALSE, *observed.issue)
     if observed.spec and observed.spec.suspend:

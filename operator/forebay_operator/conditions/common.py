@@ -31,7 +31,10 @@ NOT_CONFIGURED = "NotConfigured"
 """The degradation reason of a service that has not applied any configuration yet."""
 
 SERVICE_REASONS = frozenset({"Applied", "Connected", "Refused"})
-"""Ready reasons that stay valid while a service is down, since it restarts with the same configuration."""
+"""The reasons of the Ready condition that reflect a service's own verdict on a resource.
+
+Such a condition is kept while the service is down, because the service will restart with the same configuration.
+"""
 
 
 def truncate(text: str, limit: int = MAX_MESSAGE_LENGTH) -> str:
@@ -47,7 +50,7 @@ def join_names(names: Sequence[str]) -> str:
 
 def violations_text(violations: Iterable[FieldViolation | Violation]) -> str:
     """Format the first few field violations, and count the rest."""
-    found = [f"{each.field}: {each.description}" if each.field else each.description for each in violations]
+    found = [f"{item.field}: {item.description}" if item.field else item.description for item in violations]
     shown, more = "; ".join(found[:MAX_VIOLATIONS]), len(found) - MAX_VIOLATIONS
     return f"{shown}; and {more} more fields" if more > 0 else shown
 
@@ -61,7 +64,7 @@ class ResourceIssue(NamedTuple):
     """A problem that the operator found itself. It sets Ready to False or, as a warning, Degraded to True."""
 
     reason: str
-    """A CamelCase word, e.g. `NameTaken`."""
+    """The reason for the resource's condition, as one CamelCase word such as `NameTaken`."""
     message: str
     """The problem and its remedy."""
 
@@ -70,9 +73,9 @@ class ConditionState(NamedTuple):
     """The status, reason and message of one condition."""
 
     status: str
-    """True, False or Unknown."""
+    """The condition's status: `True`, `False` or `Unknown`."""
     reason: str
-    """A CamelCase word."""
+    """The condition's reason, as one CamelCase word."""
     message: str
     """A human-readable explanation, with the remedy if there is one."""
 
@@ -101,7 +104,7 @@ def set_condition(
     }
     if before is None:
         return [*conditions, condition]
-    return [condition if each is before else each for each in conditions]
+    return [condition if old is before else old for old in conditions]
 
 
 def build_status(resource: Body, states: Mapping[str, ConditionState], now: datetime) -> Body:
@@ -155,7 +158,7 @@ def previous_fields(resource: Body, names: Sequence[str]) -> Body:
 
 
 def backlog(peers: Sequence[outfeed_pb2.PeerStatus]) -> int:
-    """Return the rounded number of articles queued in Redis."""
+    """Return the rounded total of the articles (messages) that wait in Redis to be sent to an Outfeed's peers."""
     return rounded(sum(peer.backlog.entries for peer in peers))
 
 
@@ -165,22 +168,29 @@ def reachable_pods(views: Sequence["PodView"]) -> list["PodView"]:
 
 
 def unconfigured_message(views: Sequence["PodView"]) -> str:
-    """Return why a service has no configuration; empty if it has one or no pod responded."""
+    """Return the message with which a service's pod explains why it has no configuration.
+
+    The result is empty if no responding pod reports that problem.
+    """
     messages = [
-        each.message for view in reachable_pods(views) for each in view.degradations if each.reason == NOT_CONFIGURED
+        entry.message for view in reachable_pods(views) for entry in view.degradations if entry.reason == NOT_CONFIGURED
     ]
     return messages[0] if messages else ""
 
 
 def is_configured(views: Sequence["PodView"]) -> bool:
-    """Return whether the pods that responded have applied a configuration."""
+    """Return whether a service is configured, judging by the pods that responded.
+
+    At least one pod must have applied a configuration, and no pod may report that it lacks one.
+    """
     return any(view.revision for view in reachable_pods(views)) and not unconfigured_message(views)
 
 
 def apply_state(resource: Body, views: Sequence["PodView"], outdated: Collection[str] = ()) -> ConditionState | None:
-    """Return the result of applying a resource's latest generation, or None if no pod responded.
+    """Return a condition that says whether the pods have applied the latest generation of a resource.
 
-    A refusal by an `outdated` pod is not final, because that pod is about to be replaced.
+    Return None if no pod responded. `outdated` names the pods that are about to be replaced. If only those pods reject
+    the resource, the condition is Unknown instead of False.
     """
     results = [
         (view.name, view.result_of(resource["kind"], resource["metadata"]["uid"])) for view in reachable_pods(views)
@@ -202,7 +212,10 @@ def apply_state(resource: Body, views: Sequence["PodView"], outdated: Collection
 
 
 def last_reported_ready(resource: Body) -> ConditionState | None:
-    """Return this generation's Ready condition if a service reported it, otherwise None."""
+    """Return a resource's existing Ready condition if it is based on a report from the service's pods.
+
+    Return None if the operator set the condition for another reason, or if the spec has changed since.
+    """
     for condition in conditions_of(resource):
         from_service = condition["type"] == "Ready" and condition["reason"] in SERVICE_REASONS
         if from_service and condition["observedGeneration"] == generation_of(resource):

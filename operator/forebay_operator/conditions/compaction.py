@@ -21,27 +21,33 @@ MAX_EARLIER_RUNS = 10
 
 MINUTES = int(PICKUP_TIMEOUT.total_seconds()) // 60
 EXECUTOR_TIMEOUT = timedelta(minutes=2)
-"""Covers the start and the end of a driver, when it has no executors."""
+"""Time for which a Spark driver may have no executors before the operator reports a problem.
+
+It allows for the driver's startup and shutdown, during which it normally has none.
+"""
 
 
 @dataclass(frozen=True)
 class CompactionProgress:
-    """The runs and schedule position of a Compaction."""
+    """The inputs from which a Compaction's status is built, such as its runs, its schedule and any pod problems."""
 
     runs: Sequence[Run] = ()
     schedule: Schedule | None = None
-    """None if there is no schedule or the Compaction is suspended."""
+    """The Compaction's schedule, or None if the Compaction is suspended or has no valid schedule."""
     until: datetime | None = None
-    """Scheduled times up to this one have been handled."""
+    """The time up to which the cron schedule has been processed. Only later scheduled times can start a run."""
     pod_issue: ResourceIssue | None = None
     """The problem that keeps a pod of the active run from starting."""
     archive: ArchiveProgress | None = None
-    """None unless it is a continuous archive."""
+    """The progress of a continuous archive, or None for any other job."""
     report: DriverReport | None = None
     """What the running driver of a continuous archive last reported."""
     executor_wait: ExecutorWait = field(default_factory=ExecutorWait)
     lost_node: ResourceIssue | None = None
-    """Names the drivers on lost nodes that hold up the active run, or the next one."""
+    """A problem report about Spark driver pods on unreachable nodes, or None.
+
+    It covers the pods that block the active run or the next run.
+    """
 
 
 def compaction_status(
@@ -90,7 +96,11 @@ def compaction_status(
 
 
 def compaction_ready(spec: CompactionSpec | None, issue: ResourceIssue | None) -> ConditionState:
-    """Return Ready: the blocker, or else what triggers runs. `spec` is None if it cannot be parsed."""
+    """Return a Compaction's Ready condition.
+
+    The condition is False if there is an `issue`, or if `spec` is None because it could not be parsed. Otherwise it is
+    True, and its reason says how runs are started, for example on a schedule.
+    """
     if issue or spec is None:
         reason, message = issue or ResourceIssue("Invalid", "the spec cannot be parsed")
         return ConditionState(FALSE, reason, message)
@@ -125,7 +135,11 @@ def compaction_progressing(run: Run | None) -> ConditionState:
 def compaction_degraded(
     runs: Sequence[Run], namespace: str, pod_issue: ResourceIssue | None, now: datetime
 ) -> ConditionState:
-    """Return Degraded: True if the active run is stuck or the last one failed. `runs` is newest first."""
+    """Return the Degraded condition of a Compaction. `runs` is newest first.
+
+    It is True if the active run is stuck or the last one failed. It is also True if the last run of an archive job
+    reported gaps, rejected rows, or many rows that do not fit the schema.
+    """
     active = next((run for run in runs if not run.state.is_final), None)
     if active and (problem := _stuck(active, namespace, pod_issue, now)):
         return ConditionState(TRUE, problem.reason, problem.message)
@@ -145,15 +159,19 @@ def compaction_degraded(
 
 
 def _running_archive(report: DriverReport, now: datetime) -> dict[str, ConditionState]:
-    """Return the conditions that a running driver determines. Until its first round, an earlier failure stands."""
+    """Compute the Progressing and Degraded conditions of a continuous archive from its driver's status.
+
+    The result is empty until the Spark driver first reports progress, or fails to answer for too long. Until then, the
+    conditions keep showing the failure of an earlier run.
+    """
     if now >= report.answered + REPORT_TIMEOUT:
         message = f"the driver of {report.run} reports no status: {report.problem}; check its log and NetworkPolicies"
         return {"Degraded": ConditionState(TRUE, "StatusUnavailable", message)}
     if report.progress is None:
         return {}
-    errors = [f"{each.store}/{each.queue}: {each.error}" for each in report.progress.queues if each.error]
+    errors = [f"{queue.store}/{queue.queue}: {queue.error}" for queue in report.progress.queues if queue.error]
     errors += filter(None, [report.progress.error])
-    shares = {f"{each.store}/{each.queue}": each.misfit_percent for each in report.progress.queues}
+    shares = {f"{queue.store}/{queue.queue}": queue.misfit_percent for queue in report.progress.queues}
     healthy = ConditionState(FALSE, "AsExpected", "all queues are being archived")
     degraded = (
         _gaps(report.progress.figures, report.progress.queues) or _misfits(shares, report.progress.figures) or healthy
@@ -165,7 +183,10 @@ def _running_archive(report: DriverReport, now: datetime) -> dict[str, Condition
 
 
 def _ready_if_archiving(ready: ConditionState, progressing: ConditionState, degraded: ConditionState) -> ConditionState:
-    """Return Ready, which for a continuous archive also requires that all of its queues are being archived."""
+    """Adjust the Ready condition of a Compaction that archives continuously.
+
+    It stays True only while all queues are being archived. For other Compactions, `ready` is returned unchanged.
+    """
     if ready.reason != "Continuous":
         return ready
     if degraded.status == TRUE and degraded.reason not in ("ArchiveGaps", "SchemaMismatch", "RowsRejected"):
@@ -176,17 +197,20 @@ def _ready_if_archiving(ready: ConditionState, progressing: ConditionState, degr
 
 
 def _gaps(figures: Mapping[str, int], queues: Sequence[ArchiveQueueProgress] = ()) -> ConditionState | None:
-    """Return Degraded if the archive has gaps that are not cleared."""
-    if not (count := figures.get("gaps") or sum(each.gaps or 0 for each in queues)):
+    """Return a Degraded condition if messages are missing from the archive and the user has not cleared those gaps."""
+    if not (count := figures.get("gaps") or sum(queue.gaps or 0 for queue in queues)):
         return None
     problem = f"messages or changes are missing from the archive (gaps: {count})"
-    until = max((each.last_gap for each in queues if each.last_gap), default="the present time")
+    until = max((queue.last_gap for queue in queues if queue.last_gap), default="the present time")
     remedy = f"list them with `forebay spark gaps`, and clear them by setting spec.archive.clearGapsUntil to {until}"
     return ConditionState(TRUE, "ArchiveGaps", f"{problem}; {remedy}")
 
 
 def _misfits(percents: Mapping[str, int | None], figures: Mapping[str, int]) -> ConditionState | None:
-    """Return Degraded if many rows of a queue or run do not fit the schema, or if any are missing from the table."""
+    """Return a Degraded condition if an archive job has trouble fitting messages into its table, or else None.
+
+    Either many recent rows do not match the schema, or the table's constraints have rejected rows.
+    """
     for subject, percent in percents.items():
         if percent and percent >= HIGH_MISFIT_PERCENT:
             remedy = "see the column body_error, correct the schema or the publisher, and run a backfill"
@@ -199,7 +223,10 @@ def _misfits(percents: Mapping[str, int | None], figures: Mapping[str, int]) -> 
 
 
 def _without_executors(run: Run, wait: ExecutorWait, namespace: str, now: datetime) -> ResourceIssue | None:
-    """Point to the logs: the driver creates its executors itself, and records no Event for a failure."""
+    """Return an issue if a run has lacked executors for too long.
+
+    It points to the logs, since the driver creates its executors itself, and records no Event for a failure.
+    """
     logs = f"for the reason, see `kubectl -n {namespace} logs -l forebay.dev/run={run.name} --tail=200`"
     if wait.missing_since and now >= wait.missing_since + EXECUTOR_TIMEOUT:
         problem = f"{run.name} has no executor pods, probably because a quota or an admission policy refuses them"
@@ -212,10 +239,13 @@ def _without_executors(run: Run, wait: ExecutorWait, namespace: str, now: dateti
 
 
 def _has_recovered(status: Body, run: Run) -> bool:
-    """Return whether a continuous run has cleared earlier failures, which must not return while its driver stops."""
+    """Return whether the stored status shows that this run of a continuous archive has become healthy.
+
+    If so, the failures of earlier runs must not be reported again while this run's Spark driver shuts down.
+    """
     if run.trigger is not Trigger.CONTINUOUS or status.get("lastRun", {}).get("name") != run.name:
         return False
-    return any((each["type"], each["status"]) == ("Degraded", FALSE) for each in status.get("conditions", ()))
+    return any((entry["type"], entry["status"]) == ("Degraded", FALSE) for entry in status.get("conditions", ()))
 
 
 def _has_result(run: Run) -> bool:

@@ -17,25 +17,26 @@ SUMMARY_FIELDS = ("peers", "resources", "undelivered")
 
 
 def conduitnode_summary(node: Body, views: Sequence["PodView"]) -> Body:
-    """Return the peer, resource and undelivered counts; the previous ones while no pod is configured.
+    """Return a ConduitNode's status fields: its numbers of peers, declared resources and undelivered samples.
 
-    A peer is counted once even if it has a session with every pod, and the node's own pods are not counted.
-    Declarations reach all pods.
+    If no pod reports them, return the values from the existing status. A peer is counted once even if it is connected
+    to several pods. The node's own pods do not count as peers. Every pod learns of all declared resources, so those
+    counts are not added up.
     """
     reported = reported_nodes(views)
     if not reported:
         return previous_fields(node, SUMMARY_FIELDS)
-    own = {each.peer_id for each in reported}
-    peers = {peer.peer_id for each in reported for peer in each.peers}
+    own = {pod.peer_id for pod in reported}
+    peers = {peer.peer_id for pod in reported for peer in pod.peers}
     return {
         "peers": rounded(len(peers - own)),
-        "resources": rounded(max(each.resources for each in reported)),
-        "undelivered": rounded(sum(each.undelivered for each in reported)),
+        "resources": rounded(max(pod.resources for pod in reported)),
+        "undelivered": rounded(sum(pod.undelivered for pod in reported)),
     }
 
 
 def reported_nodes(views: Sequence["PodView"]) -> list[conduit_pb2.GetNodeResponse]:
-    """Return the state of each responding, configured ConduitNode pod."""
+    """Return the `GetNode` responses of a ConduitNode's pods. Unreachable and unconfigured pods are skipped."""
     return [view.conduit for view in reachable_pods(views) if view.conduit]
 
 

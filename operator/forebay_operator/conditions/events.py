@@ -34,7 +34,7 @@ _IN_PROGRESS = frozenset(
         "Starting",
     }
 )
-"""Ready reasons that resolve without intervention."""
+"""The reasons of the Ready condition that describe work in progress. They need no action from a user."""
 _STARTUP_REASONS = _IN_PROGRESS | {"ParentMissing", "ServiceUnreachable", "SpillMissing"}
 """Reasons that appear briefly in a normal start, as resources are applied one by one and ports open late.
 
@@ -46,16 +46,17 @@ class Event(NamedTuple):
     """An Event to post about a resource."""
 
     type: str
-    """Normal or Warning."""
+    """The Event's type: `Normal` or `Warning`."""
     reason: str
-    """A CamelCase word."""
+    """The Event's reason, as one CamelCase word."""
     message: str
 
 
 def transition_events(old: Body, new: Body) -> list[Event]:
-    """Return the Events for a change from one status to the next.
+    """Return the Kubernetes Events to post when a resource's status changes from `old` to `new`.
 
-    Unknown causes none. Except for Ready, neither does a healthy status that is the first one or follows Unknown.
+    A condition that becomes Unknown causes no Event. A condition other than Ready also causes none if it is healthy now
+    and was absent or Unknown before.
     """
     before = {condition["type"]: condition for condition in old.get("conditions", [])}
     after = {condition["type"]: condition for condition in new["conditions"]}
@@ -90,7 +91,10 @@ def _needs_event(kind: str, before: Mapping[str, Body], after: Mapping[str, Body
 
 
 def _is_starting(conditions: Mapping[str, Body]) -> bool:
-    """Return whether the resource is still starting. Problems that persist are reported once it is ready."""
+    """Return whether a resource's Ready condition shows that it is still starting.
+
+    During that time, its other conditions cause no Events. Problems that remain afterwards are reported then.
+    """
     ready = conditions.get("Ready", {})
     return ready.get("status") == FALSE and ready["reason"] in _STARTUP_REASONS
 

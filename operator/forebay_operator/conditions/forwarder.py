@@ -65,11 +65,16 @@ def forwarder_summary(forwarder: Body, found: Sequence[pb.Forwarder]) -> Body:
 
 
 def forwarder_disabled(before: ConditionState | None, found: Sequence[pb.Forwarder]) -> ConditionState:
-    """Return the Disabled condition; the previous one if no pod reports the forwarder."""
-    for each in found:
-        if each.condition == pb.FORWARDER_CONDITION_DISABLED:
+    """Return a Forwarder's Disabled condition.
+
+    If no Announcer pod reports on the Forwarder, keep its previous condition, `before`.
+    """
+    for forwarder in found:
+        if forwarder.condition == pb.FORWARDER_CONDITION_DISABLED:
             return ConditionState(
-                TRUE, to_reason(each.cause) or "Unknown", f"{each.reason}; {last_success(each)}; {REMEDY}"
+                TRUE,
+                to_reason(forwarder.cause) or "Unknown",
+                f"{forwarder.reason}; {last_success(forwarder)}; {REMEDY}",
             )
     if found:
         return ConditionState(FALSE, "Enabled", "the forwarder is not disabled")
@@ -77,16 +82,19 @@ def forwarder_disabled(before: ConditionState | None, found: Sequence[pb.Forward
 
 
 def forwarder_suspended(found: Sequence[pb.Forwarder], is_answered: bool) -> ConditionState:
-    """Return the Suspended condition, which is True while the tracker is failing or has asked for a pause."""
+    """Return a Forwarder's Suspended condition.
+
+    It is True while the BitTorrent tracker that receives the forwarded announces is failing or has asked for a pause.
+    """
     if not is_answered:
         return ConditionState(UNKNOWN, "ServiceUnreachable", "the Announcer is not responding")
-    for each in found:
-        if each.condition == pb.FORWARDER_CONDITION_SUSPENDED:
+    for forwarder in found:
+        if forwarder.condition == pb.FORWARDER_CONDITION_SUSPENDED:
             # Omit the remaining time: it would change the message at every poll.
             return ConditionState(
                 TRUE,
-                to_reason(each.cause) or "Unknown",
-                f"{each.reason}; {last_success(each)}; forwarding resumes automatically",
+                to_reason(forwarder.cause) or "Unknown",
+                f"{forwarder.reason}; {last_success(forwarder)}; forwarding resumes automatically",
             )
     if found:
         error = f"; last error: {found[0].last_error}" if found[0].last_error else ""
@@ -95,7 +103,11 @@ def forwarder_suspended(found: Sequence[pb.Forwarder], is_answered: bool) -> Con
 
 
 def last_success(forwarder: pb.Forwarder) -> str:
-    """Describe the last successful response. The time is coarse while it keeps changing, to spare the API server."""
+    """Return a phrase that says when a forwarder last got a successful response from its tracker.
+
+    For a recent success of an enabled forwarder, the phrase is just "within the past hour". An exact time would change
+    constantly, and each change would cause a status write.
+    """
     if not forwarder.HasField("last_answer_time"):
         return "no success since the Announcer started"
     if forwarder.condition == pb.FORWARDER_CONDITION_ENABLED and forwarder.since_last_answer < RECENT_SECONDS:
@@ -104,6 +116,6 @@ def last_success(forwarder: pb.Forwarder) -> str:
 
 
 def find_forwarders(forwarder: Body, views: Sequence["PodView"]) -> list[pb.Forwarder]:
-    """Return a Forwarder's state in each responding pod that has it."""
+    """Return the statuses that the Announcer's pods report for one Forwarder."""
     name = forwarder["metadata"]["name"]
     return [found for view in reachable_pods(views) if (found := view.forwarder_of(name))]

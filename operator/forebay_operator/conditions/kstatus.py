@@ -22,15 +22,23 @@ LASTING = frozenset(
         "RunFailed",
     }
 )
-"""Reasons at which those tools should give up. A missing object is none: the same apply may still create it."""
+"""The failure reasons for which a resource gets the Stalled condition.
+
+Tools that follow the kstatus convention, such as Flux, stop waiting when they see Stalled. A reference to a missing
+object is not listed, because the same `kubectl apply` may still create that object.
+"""
 
 
 def with_kstatus(resource: Body, status: Body, now: datetime) -> Body:
-    """Return a resource's new status with Reconciling or Stalled, or with neither if it is finished."""
-    conditions = [each for each in status["conditions"] if each["type"] not in (RECONCILING, STALLED)]
+    """Return a resource's new status with the conditions that Flux and Helm use to decide whether to wait.
+
+    It adds Reconciling while the resource may still become ready, or Stalled after a lasting failure. It adds neither
+    if there is nothing left to wait for.
+    """
+    conditions = [entry for entry in status["conditions"] if entry["type"] not in (RECONCILING, STALLED)]
     if cause := _unfinished(status):
         kind = STALLED if cause.reason in LASTING else RECONCILING
-        before = [each for each in conditions_of(resource) if each["type"] == kind]
+        before = [entry for entry in conditions_of(resource) if entry["type"] == kind]
         conditions += set_condition(before, kind, cause._replace(status=TRUE), status.get("observedGeneration", 0), now)
     return status | {"conditions": conditions}
 

@@ -14,14 +14,20 @@ if TYPE_CHECKING:
 
 
 def peers_text(views: Sequence["PodView"]) -> str:
-    """Return active and total peers, e.g. `2/3`. An idle peer counts as active: it connects on demand."""
+    """Return the numbers of active and of all peers of an Outfeed as text, such as `2/3`.
+
+    An idle peer counts as active, because the Outfeed connects to it on demand.
+    """
     peers = [peer for view in reachable_pods(views) for peer in view.peers]
     fed = sum(peer.state in (outfeed_pb2.PEER_STATE_CONNECTED, outfeed_pb2.PEER_STATE_IDLE) for peer in peers)
     return f"{fed}/{len(peers)}"
 
 
 def outfeed_summary(_: Body, views: Sequence["PodView"]) -> Body:
-    """Return the status fields `peers` and `backlog`."""
+    """Return the `peers` and `backlog` fields of an Outfeed's status.
+
+    They count its active peers and its articles (messages) queued in Redis.
+    """
     return {
         "peers": peers_text(views),
         "backlog": backlog([peer for view in reachable_pods(views) for peer in view.peers]),

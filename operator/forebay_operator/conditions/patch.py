@@ -29,8 +29,8 @@ THROTTLED_FIELDS = frozenset(
 def status_patch(old: Body, new: Body, written: datetime | None, now: datetime) -> Body | None:
     """Return the merge patch from the old status to the new one, or None if no write is due.
 
-    A change to counters or message text alone waits until a minute after `written`, the time of the last write (None if
-    unknown). Every other change is written at once.
+    A change to `THROTTLED_FIELDS` or message text alone normally waits until a minute after `written`, the time of the
+    last write (None if unknown). Every other change is written at once.
     """
     changed = _merge_patch(old, new)
     if not changed:
@@ -41,7 +41,7 @@ def status_patch(old: Body, new: Body, written: datetime | None, now: datetime) 
 
 
 def _merge_patch(old: Body, new: Body) -> Body:
-    """The JSON merge patch (RFC 7396) from `old` to `new`. At every depth, a key is removed only by a null."""
+    """Return the JSON merge patch (RFC 7396) from `old` to `new`. At every depth, a key is removed only by a null."""
     patch: Body = {}
     for name in {**old, **new}:
         before, after = old.get(name), new.get(name)
@@ -54,10 +54,13 @@ def _merge_patch(old: Body, new: Body) -> Body:
 
 
 def _urgent_part(status: Body) -> Body:
-    """Return the part of a status whose changes are never throttled."""
+    """Return a resource's status without the counters and message texts whose updates are rate-limited.
+
+    Any change in the result must be written to Kubernetes at once.
+    """
     conditions = [{**condition, "message": ""} for condition in status.get("conditions", [])]
     urgent = {name: value for name, value in status.items() if name not in THROTTLED_FIELDS}
     firsts = {"hasCommitted": "lastCommit" in status.get("archive", {}), "hasCounts": "ready" in status}
-    # A resource that waits for a pod keeps its reason when Kubernetes finds out why, which someone wants to read now.
-    firsts["namesPod"] = any("Pod " in each.get("message", "") for each in status.get("conditions", []))
+    # The message is urgent when it first names a pod: it then explains the wait, although the reason is unchanged.
+    firsts["namesPod"] = any("Pod " in entry.get("message", "") for entry in status.get("conditions", []))
     return urgent | firsts | {"conditions": conditions}

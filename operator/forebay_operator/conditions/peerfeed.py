@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 
 CONCLUSIVE_REASONS = frozenset({"Reached", "NotReached"})
-"""Connected reasons that result from an actual connection attempt."""
+"""The reasons of a Peerfeed's Connected condition that report the result of a real connection attempt."""
 
 _WORST_FIRST = (
     pb.PEER_STATE_BACKING_OFF,
@@ -38,7 +38,10 @@ _WORST_FIRST = (
 )
 
 BACKLOGGED_AFTER = timedelta(minutes=1)
-"""Age of the oldest queued article that counts as a backlog. A single deferral lasts half as long."""
+"""How long the oldest queued article must have waited before a Peerfeed counts as Backlogged.
+
+This is twice the delay of an article that the peer has asked once to be sent later.
+"""
 
 KEEPS_UP = ConditionState(FALSE, "KeepsUp", "the peer is keeping up; no lasting backlog in Redis")
 
@@ -54,7 +57,7 @@ def peerfeed_status(
     parent = f"Outfeed {peerfeed['spec']['outfeedRef']['name']}"
     name = peerfeed["metadata"]["name"]
     misconfigured = any(
-        (each.reason, each.name) == ("PeerMisconfigured", name) for view in views for each in view.degradations
+        (entry.reason, entry.name) == ("PeerMisconfigured", name) for view in views for entry in view.degradations
     )
     states = {
         "Ready": child_ready(peerfeed, parent, views, is_held=bool(peers) and not misconfigured, issue=issue),
@@ -63,8 +66,8 @@ def peerfeed_status(
         "Backlogged": backlogged(find_condition(before, "Backlogged"), peers),
         "AuthFailed": authfailed(find_condition(before, "AuthFailed"), peers),
     }
-    reported = (each for view in reachable_pods(views) for each in view.degradations_of("Peerfeed", name))
-    if detached := dict.fromkeys(each.message for each in reported if each.reason == "DetachedData"):
+    reported = (entry for view in reachable_pods(views) for entry in view.degradations_of("Peerfeed", name))
+    if detached := dict.fromkeys(entry.message for entry in reported if entry.reason == "DetachedData"):
         states["Degraded"] = ConditionState(TRUE, "DetachedData", "; ".join(detached))
     summary = {"connections": sum(len(peer.connections) for peer in peers)}
     if peers:
@@ -75,16 +78,19 @@ def peerfeed_status(
 
 
 def not_started(views: Sequence["PodView"]) -> ConditionState | None:
-    """Return the Connected condition if the Outfeed responds but could not start, and so sends nothing."""
+    """Return a Peerfeed's Connected condition for the case that its Outfeed has no configuration.
+
+    Such an Outfeed answers status requests but sends nothing. Return None in any other case.
+    """
     if not unconfigured_message(views):
         return None
     return ConditionState(UNKNOWN, "ServiceNotReady", "the Outfeed has not started; see its conditions")
 
 
 def connected(before: ConditionState | None, peers: Sequence[pb.PeerStatus], is_answered: bool) -> ConditionState:
-    """Return the Connected condition from the peer's state in each pod.
+    """Return a Peerfeed's Connected condition, based on the worst connection state that any Outfeed pod reports.
 
-    Connections open on demand and close when idle, so an idle peer keeps its previous condition, `before`.
+    Connections open on demand and close when idle. An idle peer therefore keeps its previous condition, `before`.
     """
     if not is_answered:
         return ConditionState(UNKNOWN, "ServiceUnreachable", "the Outfeed is not responding")
@@ -131,6 +137,6 @@ def authfailed(before: ConditionState | None, peers: Sequence[pb.PeerStatus]) ->
 
 
 def find_peers(peerfeed: Body, views: Sequence["PodView"]) -> list[pb.PeerStatus]:
-    """Return a Peerfeed's state in each responding pod that has it."""
+    """Return the statuses that the Outfeed's pods report for one Peerfeed."""
     uid = peerfeed["metadata"]["uid"]
     return [peer for view in reachable_pods(views) if (peer := view.peer_of(uid))]

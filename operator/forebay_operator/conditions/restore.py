@@ -1,4 +1,4 @@
-"""What the init container of `spec.restoreFrom` is doing or has done."""
+"""Reports the progress and the result of the init container that applies `spec.restoreFrom`."""
 
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
@@ -18,7 +18,10 @@ def restore_in_progress(pods: Sequence[Body]) -> ResourceIssue | None:
 
 
 def restore_warnings(pods: Sequence[Body], now: datetime) -> list[ResourceIssue]:
-    """Report recent restores, which a lost volume causes without anyone asking."""
+    """Return a warning for each pod that has recently restored its data from a backup.
+
+    A pod restores automatically when its volume is lost, so users might otherwise not notice that messages are missing.
+    """
     ends = ((pod, state.get("terminated", {})) for pod, state in _states(pods))
     return [
         ResourceIssue("Restored", f"Pod {pod} had no data and restored {end['message']}; later messages are missing")

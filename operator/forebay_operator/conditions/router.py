@@ -17,18 +17,19 @@ SUMMARY_FIELDS = ("threads", "processes", "links", "alarms")
 
 
 def router_summary(router: Body, views: Sequence["PodView"]) -> Body:
-    """Return the thread, process, link and alarm counts; the previous ones while no pod is configured.
+    """Return a Router's status fields that count its threads (named endpoints), processes, links and alarms.
 
-    Every pod knows all threads and alarms of the domain (a new pod after a short delay), but only its own processes.
+    The previous values are kept while no pod is configured. Each pod knows all threads and alarms of the connected
+    routers, so the highest count is used. Each pod knows only its own client processes, so those counts are added up.
     """
     reported = reported_routers(views)
     if not reported:
         return previous_fields(router, SUMMARY_FIELDS)
     return {
-        "threads": rounded(max(each.threads for each in reported)),
-        "processes": rounded(sum(len(each.processes) for each in reported)),
+        "threads": rounded(max(pod.threads for pod in reported)),
+        "processes": rounded(sum(len(pod.processes) for pod in reported)),
         "links": links_text(views),
-        "alarms": rounded(max(each.alarms for each in reported)),
+        "alarms": rounded(max(pod.alarms for pod in reported)),
     }
 
 

@@ -45,28 +45,31 @@ def routerlink_status(
 
 
 def routerlink_summary(link: Body, found: Sequence[pb.LinkStatus]) -> Body:
-    """Return the link's state, remote routers and queued bytes, across all pods."""
+    """Return a RouterLink's status fields: its state, the remote routers, and the bytes waiting to be sent.
+
+    The values are combined from all Router pods.
+    """
     if not found:
         return previous_fields(link, SUMMARY_FIELDS)
-    summary: Body = {"state": link_state(found), "waiting": rounded(sum(each.waiting_octets for each in found))}
-    if routers := sorted({each.router for each in found if each.up}):
+    summary: Body = {"state": link_state(found), "waiting": rounded(sum(status.waiting_octets for status in found))}
+    if routers := sorted({status.router for status in found if status.up}):
         summary["router"] = ", ".join(routers)
     return summary
 
 
 def link_state(found: Sequence[pb.LinkStatus]) -> str:
     """Return Up, Suspended or Down. One linked pod is enough for Up, since the others route through it."""
-    if any(each.up for each in found):
+    if any(link.up for link in found):
         return "Up"
-    return "Suspended" if any(each.suspended for each in found) else "Down"
+    return "Suspended" if any(link.suspended for link in found) else "Down"
 
 
 def link_down(found: Sequence[pb.LinkStatus], is_answered: bool) -> ConditionState:
     """Return the LinkDown condition, which is True if every pod that attempted the link failed."""
     if not is_answered:
         return UNREACHABLE
-    tried = [each for each in found if not each.suspended]
-    down = [each.problem for each in tried if not each.up]
+    tried = [link for link in found if not link.suspended]
+    down = [link.problem for link in tried if not link.up]
     if not tried:
         return _untried(is_suspended=bool(found))
     if len(down) == len(tried):
@@ -87,7 +90,7 @@ def link_suspended(found: Sequence[pb.LinkStatus], is_answered: bool) -> Conditi
     """Return the Suspended condition, which follows `spec.suspended` as the pods report it."""
     if not is_answered:
         return UNREACHABLE
-    if any(each.suspended for each in found):
+    if any(link.suspended for link in found):
         return ConditionState(TRUE, "Suspended", "messages use other routes until spec.suspended is false")
     if found:
         return ConditionState(FALSE, "NotSuspended", "the link is not suspended")
@@ -95,6 +98,9 @@ def link_suspended(found: Sequence[pb.LinkStatus], is_answered: bool) -> Conditi
 
 
 def find_links(link: Body, views: Sequence["PodView"]) -> list[pb.LinkStatus]:
-    """Return a link's state in each responding pod that has attempted or suspended it."""
+    """Return the statuses that the Router's pods report for one RouterLink.
+
+    A pod reports a link once it has tried to connect it or has suspended it.
+    """
     name = link["metadata"]["name"]
     return [found for view in reachable_pods(views) for found in view.links_of(name)]

@@ -1,4 +1,7 @@
-"""The Ready, Progressing and Degraded conditions of all services, and the Ready condition of their children."""
+"""Computes the Ready, Progressing and Degraded conditions of a service, such as a Store.
+
+Also computes the Ready condition of a service's child resources, such as StoreQueues.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
@@ -39,7 +42,11 @@ if TYPE_CHECKING:
 def service_ready(
     service: Body, workload: Workload, views: Sequence["PodView"], issue: ResourceIssue | None = None
 ) -> ConditionState:
-    """Return a service's Ready condition: the first blocker, or else the result of applying its spec."""
+    """Return a service's Ready condition.
+
+    It is False if a problem, such as an unready pod, keeps the service from working. Otherwise it says whether the pods
+    have applied the spec.
+    """
     return readiness(service, workload, views, issue, workload.not_ready)
 
 
@@ -50,7 +57,10 @@ def readiness(
     issue: ResourceIssue | None,
     unavailable: ResourceIssue | None,
 ) -> ConditionState:
-    """Return Ready according to the pods in `views`. `unavailable` is why the required pods are not serving."""
+    """Compute a service's Ready condition from the statuses that its pods reported (`views`).
+
+    `unavailable` says why the pods that the service needs are not serving, or is None if they are.
+    """
     blocker = issue or _malformed(service, views) or unavailable or _unresponsive(views) or _unconfigured(views)
     if blocker:
         return ConditionState(FALSE, blocker.reason, blocker.message)
@@ -75,7 +85,10 @@ def _malformed(service: Body, views: Sequence["PodView"]) -> ResourceIssue | Non
 
 
 def _unresponsive(views: Sequence["PodView"]) -> ResourceIssue | None:
-    """Report the first pod that did not respond or failed to apply its configuration."""
+    """Return a problem report for the first pod that is unreachable or failed to apply its configuration.
+
+    Return None if there is no such pod.
+    """
     for view in views:
         if not view.reachable:
             return ResourceIssue("ServiceUnreachable", f"{view.name}: {view.problem}")
@@ -97,7 +110,10 @@ def _unconfigured(views: Sequence["PodView"]) -> ResourceIssue | None:
 
 
 def _refused_children(views: Sequence["PodView"]) -> str:
-    """Return a message suffix that names the children that were refused."""
+    """Return text for a condition's message that names the child resources that the service's pods have rejected.
+
+    It is empty if they rejected none.
+    """
     names = sorted(
         {result.name for view in views for result in view.results if result.kind in CHILD_KINDS and not result.applied}
     )
@@ -107,9 +123,10 @@ def _refused_children(views: Sequence["PodView"]) -> str:
 def child_ready(
     child: Body, parent: str, views: Sequence["PodView"], *, is_held: bool, issue: ResourceIssue | None = None
 ) -> ConditionState:
-    """Return the Ready condition of a child resource, such as a Peerfeed.
+    """Return the Ready condition of a resource that belongs to a service, such as a Peerfeed.
 
-    `parent` names the service, e.g. `Outfeed main`. `is_held` is whether it has applied any generation of the child.
+    `parent` names the service in messages, e.g. `Outfeed main`. `is_held` is True if the service is already running
+    some generation of this resource.
     """
     if issue:
         return ConditionState(FALSE, issue.reason, issue.message)
@@ -126,14 +143,21 @@ def child_ready(
 
 
 def _still_applied(views: Sequence["PodView"], is_held: bool) -> str:
-    """Describe what is in effect while the latest generation is not."""
+    """Return a phrase that tells the user what is in effect while a resource's latest spec is not applied.
+
+    `is_held` is True if the service is still running an earlier generation of the resource.
+    """
     if is_held:
         return "the previous configuration remains in effect"
     return "it is not applied until this is fixed" if reachable_pods(views) else "fix the spec"
 
 
 def progressing(workload: Workload, views: Sequence["PodView"], revision: int, is_blocked: bool) -> ConditionState:
-    """Return the Progressing condition. `revision` is the stored one; `is_blocked` means that a user must act."""
+    """Return a service's Progressing condition.
+
+    `revision` is the number of the newest stored configuration, which the pods should have. `is_blocked` means that a
+    user must fix a problem first.
+    """
     if is_blocked or workload.pod_issue:
         return ConditionState(FALSE, "Blocked", "blocked until the problem in the Ready condition is fixed")
     if workload.is_rolling or workload.outdated:
@@ -148,19 +172,22 @@ def progressing(workload: Workload, views: Sequence["PodView"], revision: int, i
 
 
 def degraded(views: Sequence["PodView"]) -> ConditionState:
-    """Return the Degraded condition. Its reason is the first reported degradation, preferring lasting ones."""
+    """Compute a service's Degraded condition from the problems that its pods report.
+
+    The reason is that of the first problem, and the message lists the problems by reason.
+    """
     current = reachable_pods(views)
     if not current:
         return ConditionState(UNKNOWN, "ServiceUnreachable", "no pod is responding, so the service's health is unknown")
     found: dict[str, dict[str, None]] = {}
     for view in current:
-        for each in view.degradations:
-            found.setdefault(each.reason, {})[_text(each)] = None
+        for degradation in view.degradations:
+            found.setdefault(degradation.reason, {})[_text(degradation)] = None
     if not found:
         return ConditionState(FALSE, "AsExpected", "no problems reported")
     reason = next(iter(found))
     return ConditionState(
-        TRUE, reason, "; ".join(f"{each}: {join_names([*messages])}" for each, messages in found.items())
+        TRUE, reason, "; ".join(f"{cause}: {join_names([*messages])}" for cause, messages in found.items())
     )
 
 
@@ -168,22 +195,25 @@ def with_warnings(resource: Body, status: Body, warnings: Sequence[ResourceIssue
     """Return the new `status` of a resource with the operator's own warnings added to its Degraded condition."""
     if not warnings:
         return status
-    reason, messages = warnings[0].reason, [f"{each.reason}: {each.message}" for each in warnings]
+    reason, messages = warnings[0].reason, [f"{issue.reason}: {issue.message}" for issue in warnings]
     reported = find_condition(status["conditions"], "Degraded")
     if reported and reported.status == TRUE:
         # What the pods report, such as data loss, is more urgent.
         reason = reported.reason
         messages.insert(0, reported.message)
     # The transition time comes from the stored status, which already includes the warnings.
-    stored = [each for each in conditions_of(resource) if each["type"] == "Degraded"]
+    stored = [entry for entry in conditions_of(resource) if entry["type"] == "Degraded"]
     merged = set_condition(
         stored, "Degraded", ConditionState(TRUE, reason, "; ".join(messages)), generation_of(resource), now
     )
-    return status | {"conditions": [each for each in status["conditions"] if each["type"] != "Degraded"] + merged}
+    return status | {"conditions": [entry for entry in status["conditions"] if entry["type"] != "Degraded"] + merged}
 
 
 def _text(degradation: "Degradation") -> str:
-    """Return a degradation's message, prefixed with the child's name if it concerns one."""
+    """Return the message of a problem that a pod reports.
+
+    If the problem concerns a child resource, such as a StoreQueue, the message starts with that resource's name.
+    """
     of_a_child = degradation.kind in CHILD_KINDS
     return f"{degradation.name}: {degradation.message}" if of_a_child else degradation.message
 
@@ -198,11 +228,14 @@ def service_status(
     issue: ResourceIssue | None = None,
     overrides: Mapping[str, ConditionState] | None = None,
 ) -> Body:
-    """Return the complete new status of a service.
+    """Build the complete new status of a service, such as a Store or a Router.
 
-    `summarize` returns the kind's summary fields, which keep their values while no pod responds. `views` has one entry
-    per Pod with an IP address. `revision` is the stored configuration's, or 0. `issue` is what blocked the reconcile.
-    `overrides` are conditions that the kind computes itself.
+    - `summarize` returns the status fields that are specific to the kind. They keep their old values while no pod
+      responds.
+    - `views` has the reported status of each Pod that has an IP address.
+    - `revision` is the number of the stored configuration, or 0.
+    - `issue` is the problem that blocked the reconcile, if any.
+    - `overrides` are conditions that replace or add to the standard ones.
     """
     is_blocked = issue is not None or validation_errors(service) != ""
     states = {

@@ -46,12 +46,15 @@ def shovel_status(
 
 
 def reported(views: Sequence["PodView"]) -> pb.GetShovelResponse | None:
-    """Return the status that the pod reported; None unless it responded and is configured."""
+    """Return the status that a Shovel's pod reported. Return None if the pod is unreachable or not configured."""
     return next((view.shovel for view in reachable_pods(views) if view.shovel), None)
 
 
 def shovel_summary(shovel: Body, views: Sequence["PodView"]) -> Body:
-    """Return the state, backlog, lag and counters; the previous ones while the pod reports none."""
+    """Return a Shovel's status fields: its state, backlog, lag and message counters.
+
+    If its pod reports no status, return the values from the existing status.
+    """
     if (status := reported(views)) is None:
         return previous_fields(shovel, SUMMARY_FIELDS)
     backlog = {"backlog": rounded(status.backlog), "lagSeconds": rounded(status.lag.seconds)}

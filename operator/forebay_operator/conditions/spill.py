@@ -38,7 +38,10 @@ if TYPE_CHECKING:
     from forebay_operator.pods import PodView
 
 MIN_LISTED_BYTES = 64 * KIBIBYTE
-"""Smaller backlogs come and go in healthy services, and would cause a status write at every poll."""
+"""Minimum size in bytes of a backlog that the status lists.
+
+Smaller ones come and go in healthy services, and would cause a status write at every poll.
+"""
 
 
 def spill_status(
@@ -52,8 +55,9 @@ def spill_status(
 ) -> Body:
     """Return the complete new status of a Spill.
 
-    `services` are the entries of `status.services`. `workload` is empty unless the Spill is managed. `views` are the
-    pods of all services that use it, and `largest` their largest backlogs.
+    `services` are the entries for `status.services`. `workload` is the StatefulSet and pods of the Valkey server, and
+    is empty unless the operator runs that server. `views` are the statuses of the pods of all services that use the
+    Spill, and `largest` lists the largest backlogs of those services.
     """
     in_use = any("detachedAt" not in service for service in services)
     states = {"Ready": spill_ready(spill, in_use, workload, views, issue)}
@@ -76,16 +80,19 @@ def spill_status(
 def _filling(usage: SpillUsage, largest: Sequence[Body]) -> ConditionState:
     if not usage.is_filling:
         return ConditionState(FALSE, "AsExpected", f"less than {FILLING_PERCENT}% of the memory is in use")
-    backlogs = [(f"{each['name']} of {each['kind']} {each['service']}", each["memoryBytes"]) for each in largest]
+    backlogs = [(f"{row['name']} of {row['kind']} {row['service']}", row["memoryBytes"]) for row in largest]
     return ConditionState(TRUE, FILLING_REASON, describe_filling(usage, backlogs))
 
 
 def largest_backlogs(views: Mapping[tuple[str, str], Sequence["PodView"]]) -> list[Body]:
-    """Return `status.largestBacklogs`, given the pods of the Spill's services by their kind and name."""
+    """Return a Spill's `status.largestBacklogs`, which lists the backlogs that use the most Redis memory.
+
+    `views` maps the kind and name of each service that uses the Spill to the statuses of its pods.
+    """
     memory: Counter[tuple[str, str, str]] = Counter()
     for service, pods in sorted(views.items()):
-        for each in (each for pod in pods for each in pod.spill_backlogs):
-            memory[*service, each.name[:MAX_BACKLOG_NAME]] += each.memory_bytes
+        for reported in (entry for pod in pods for entry in pod.spill_backlogs):
+            memory[*service, reported.name[:MAX_BACKLOG_NAME]] += reported.memory_bytes
     return [
         {"kind": kind, "service": service, "name": name, "memoryBytes": rounded(nbytes)}
         for (kind, service, name), nbytes in memory.most_common(LISTED_BACKLOGS)
@@ -96,7 +103,11 @@ def largest_backlogs(views: Mapping[tuple[str, str], Sequence["PodView"]]) -> li
 def spill_ready(
     spill: Body, is_used: bool, workload: Workload, views: Sequence["PodView"], issue: ResourceIssue | None = None
 ) -> ConditionState:
-    """Return Ready: the first blocker, or else what the services that use the Spill report."""
+    """Return a Spill's Ready condition.
+
+    It is False if a problem, such as an invalid spec, makes the Spill unusable. Otherwise it follows the reports of the
+    services that use the Spill.
+    """
     blocker = issue or _malformed(spill) or _not_running(spill, workload) or _unusable(spill, views)
     if blocker:
         return ConditionState(FALSE, blocker.reason, blocker.message)
@@ -109,7 +120,7 @@ def spill_ready(
         )
     if state.status != TRUE:
         return state
-    # The other two have conditions of their own.
+    # The two excluded reasons have conditions of their own.
     notes = [
         f"{reason}: {text}"
         for reason, text in _warnings(views).items()
@@ -119,9 +130,9 @@ def spill_ready(
 
 
 def _warnings(views: Sequence["PodView"]) -> dict[str, str]:
-    """Return a message for each reason for which the services warn of their Spill."""
-    warnings = (each for view in reachable_pods(views) for each in view.warnings)
-    return {each.reason: each.message for each in warnings if each.kind == "Spill"}
+    """Return the warnings about the Spill (Redis) that service pods report, as a mapping from reason to message."""
+    warnings = (warning for view in reachable_pods(views) for warning in view.warnings)
+    return {warning.reason: warning.message for warning in warnings if warning.kind == "Spill"}
 
 
 def _malformed(spill: Body) -> ResourceIssue | None:
@@ -137,18 +148,21 @@ def _not_running(spill: Body, workload: Workload) -> ResourceIssue | None:
 
 
 def spill_outage(spill: Body, views: Sequence["PodView"]) -> str:
-    """Return why a service cannot use the Spill at present, or an empty string."""
-    degradations = (each for view in reachable_pods(views) for each in view.degradations)
-    own = (each for each in degradations if each.name == spill["metadata"]["name"])
-    return next((each.message for each in own if each.reason == UNAVAILABLE_REASON), "")
+    """Return the message with which a service's pod reports that this Spill (Redis) is unavailable.
+
+    The result is empty if no pod reports an outage.
+    """
+    degradations = (entry for view in reachable_pods(views) for entry in view.degradations)
+    own = (entry for entry in degradations if entry.name == spill["metadata"]["name"])
+    return next((entry.message for entry in own if entry.reason == UNAVAILABLE_REASON), "")
 
 
 def _unusable(spill: Body, views: Sequence["PodView"]) -> ResourceIssue | None:
-    """Return the first degradation that a service attributes to this Spill."""
+    """Return the first problem with this Spill (Redis) that a service's pod reports, or None."""
     for view in reachable_pods(views):
-        for each in view.degradations:
-            if each.kind == "Spill" and each.name == spill["metadata"]["name"]:
-                return ResourceIssue(each.reason, f"{view.name}: {each.message}")
+        for degradation in view.degradations:
+            if degradation.kind == "Spill" and degradation.name == spill["metadata"]["name"]:
+                return ResourceIssue(degradation.reason, f"{view.name}: {degradation.message}")
     return None
 
 

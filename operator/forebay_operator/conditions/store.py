@@ -35,10 +35,10 @@ SUMMARY_FIELDS = ("queues", "messages")
 """Fields that keep their last value while there is no primary, since the messages still exist."""
 
 NOT_SERVING = ("ReplicaOutdated", "DiskStalled")
-"""Degradations with which a running pod does not serve its clients."""
+"""The problem reasons with which a Store pod reports that it is running but cannot serve clients."""
 
 ELECTION_TIME = timedelta(minutes=2)
-"""Time for which running pods are left alone to elect a primary."""
+"""Time that a Store's running pods get to elect a primary before a rollout may replace them."""
 
 
 def store_status(
@@ -78,11 +78,11 @@ def _summary(store: Body, workload: Workload, primary: "PodView | None") -> Body
 
 def _limits(views: Sequence["PodView"]) -> Body:
     found = [
-        ({"user": each.user} if each.user else {"virtualHost": each.virtual_host})
-        | {"resource": each.resource, "used": rounded(each.used), "limit": each.limit}
+        ({"user": usage.user} if usage.user else {"virtualHost": usage.virtual_host})
+        | {"resource": usage.resource, "used": rounded(usage.used), "limit": usage.limit}
         for view in views
-        for each in view.usage
-        if each.configured
+        for usage in view.usage
+        if usage.configured
     ]
     return {"limits": found[:MAX_LISTED_LIMITS]} if found else {}
 
@@ -98,15 +98,19 @@ def _ready(
 
 
 def _not_serving(views: Sequence["PodView"]) -> ResourceIssue | None:
-    found = (each for view in reachable_pods(views) for each in view.degradations if each.reason in NOT_SERVING)
-    return next((ResourceIssue(each.reason, each.message) for each in found), None)
+    found = (entry for view in reachable_pods(views) for entry in view.degradations if entry.reason in NOT_SERVING)
+    return next((ResourceIssue(entry.reason, entry.message) for entry in found), None)
 
 
 def _no_primary(store: Body, workload: Workload, views: Sequence["PodView"]) -> ResourceIssue | None:
-    """Return why no pod is serving, or None if `readiness` will find the cause itself."""
+    """Return the reason why a Store has no primary pod.
+
+    Return None if the cause is left to the readiness check that all services share, as for pods without a
+    configuration.
+    """
     if (issue := workload.not_ready) and issue.reason in ("Restoring", "RestoreFailed"):
         return issue  # the empty mirrors would suggest a promotion, which discards the restore
-    reported = [each.message for view in views for each in view.degradations if each.reason == "NoPrimary"]
+    reported = [entry.message for view in views for entry in view.degradations if entry.reason == "NoPrimary"]
     if reported:
         return ResourceIssue("NoPrimary", "; ".join(dict.fromkeys(reported)))
     if not reachable_pods(views):
@@ -124,7 +128,10 @@ def _no_primary(store: Body, workload: Workload, views: Sequence["PodView"]) -> 
 
 
 def _progress(store: Body, workload: Workload, views: Sequence["PodView"], now: datetime) -> ConditionState | None:
-    """Return Progressing for a rollout, a scale-down or a pod that cannot run; otherwise None."""
+    """Return a Store's Progressing condition during a rollout or scale-down, or while a pod cannot run.
+
+    Return None at other times.
+    """
     step = rollout_step(store, workload, views, now)
     if step and step.delete:
         return ConditionState(TRUE, "Rolling", step.message)
@@ -144,15 +151,22 @@ def _progress(store: Body, workload: Workload, views: Sequence["PodView"], now: 
 
 @dataclass(frozen=True)
 class RolloutStep:
-    """The next action of a rollout, or what it is waiting for."""
+    """The next step in replacing a Store's outdated pods.
+
+    It lists the pods to delete now, or says what the rollout is waiting for.
+    """
 
     message: str
     delete: Sequence[Body] = ()
-    """The pods to delete; none while it waits."""
+    """The pods to delete now. Empty while the rollout is waiting."""
 
 
 def find_primary(views: Sequence["PodView"]) -> "PodView | None":
-    """Return the serving primary; None if there is none, or while a deposed one still claims the role."""
+    """Return the status of the Store pod that is the primary.
+
+    Return None unless exactly one pod reports that role. Two pods can report it if a former primary has not noticed its
+    replacement yet.
+    """
     claimants = [view for view in reachable_pods(views) if view.members[:1] == (view.name,)]
     return claimants[0] if len(claimants) == 1 else None
 
@@ -160,20 +174,24 @@ def find_primary(views: Sequence["PodView"]) -> "PodView | None":
 def out_of_sync(workload: Workload, views: Sequence["PodView"], replicas: int) -> list[str]:
     """Return those of the first `replicas` pods that are not known to hold every confirmed message.
 
-    The primary's list can still name a pod that was just replaced, so the kubelet and the pod itself must agree.
+    The primary's list of in-sync replicas can still name a pod that was just replaced. So the kubelet and the pod
+    itself must also report the pod as ready.
     """
     primary = find_primary(views)
     members = set(primary.members if primary else ())
     ready = {name_of(pod) for pod in workload.pods if is_ready(pod)}
     # Pods of version 0.1.0 are always ready; only the degradation shows that they do not replicate.
     following = {
-        view.name for view in views if view.ready and all(each.reason != "NotFollowing" for each in view.degradations)
+        view.name for view in views if view.ready and all(d.reason != "NotFollowing" for d in view.degradations)
     }
     return [name for name in workload.pod_names[:replicas] if name not in members & ready & following]
 
 
 def rollout_step(store: Body, workload: Workload, views: Sequence["PodView"], now: datetime) -> RolloutStep | None:
-    """Return the next step; None if no pod is outdated or the StatefulSet controller replaces the pods."""
+    """Return the next step in replacing a Store's outdated pods.
+
+    Return None if no pod is outdated, or if the StatefulSet controller does the rollout.
+    """
     if not workload.superseded:
         return None
     # The lowest name comes last, because it wins the election among equal mirrors, and so has just caught up.
@@ -192,9 +210,11 @@ def rollout_step(store: Body, workload: Workload, views: Sequence["PodView"], no
 
 
 def _loses_relayed_sessions(store: Body, primary: "PodView") -> bool:
-    """Return whether a mirror's restart would publish the wills of its MQTT clients and erase their shared backlogs.
+    """Return whether restarting a mirror pod would disrupt the MQTT clients that are connected through it.
 
-    A primary of version 0.3.0 takes it for a failure of those clients. After a failover, they get the grace period.
+    A primary of version 0.3.0 treats the mirror's restart as a failure of those clients. It publishes their will
+    messages and erases the backlogs of their shared subscriptions. If the primary is restarted first, the clients get a
+    grace period to reconnect instead.
     """
     return primary.version == "0.3.0" and not {"mqtt", "mqtts"}.isdisjoint(store["spec"].get("listeners", ()))
 
@@ -202,7 +222,7 @@ def _loses_relayed_sessions(store: Body, primary: "PodView") -> bool:
 def _next_in_sync(
     workload: Workload, views: Sequence["PodView"], outdated: Sequence[Body], primary: str
 ) -> RolloutStep:
-    """Replace one mirror at a time, then the primary."""
+    """Return the next rollout step of a Store that has a primary: replace one mirror at a time, then the primary."""
     if waiting := _termination(workload):
         return waiting
     behind = out_of_sync(workload, views, workload.replicas)
@@ -217,7 +237,11 @@ def _next_in_sync(
 def _without_primary(
     store: Body, workload: Workload, views: Sequence["PodView"], outdated: Sequence[Body], now: datetime
 ) -> RolloutStep:
-    """Do not disturb an election, but do not keep a template that prevents one either."""
+    """Return the next step of a Store's rollout while none of its pods is the primary.
+
+    Outdated pods that are not running are replaced at once. Running pods get time to elect a primary. If they elect
+    none, the outdated ones are replaced too, because their old pod template may be what prevents the election.
+    """
     if stopped := [pod for pod in outdated if not _is_running(pod)]:
         return _replace(stopped, "not running")
     if waiting := _termination(workload):
@@ -243,7 +267,11 @@ def _replace(pods: Sequence[Body], why: str) -> RolloutStep:
 
 
 def _cannot_replicate(pod: Body, workload: Workload) -> bool:
-    """Return whether a pod can never catch up: it started without mirrors, or uses another gRPC port."""
+    """Return whether a Store pod cannot take part in replication until it is replaced.
+
+    That is the case if it was started while the Store had no mirrors, or if its gRPC port differs from the one in the
+    current pod template.
+    """
     is_alone = pod["metadata"].get("annotations", {}).get("forebay.dev/mirrored") == "false"
     return is_alone or _grpc_ports(pod) != _grpc_ports(workload.template)
 
@@ -263,7 +291,7 @@ def _unready_for(store: Body, now: datetime) -> timedelta:
 def _is_running(pod: Body) -> bool:
     """Return whether the store container is running; an injected sidecar does not count."""
     containers = pod.get("status", {}).get("containerStatuses", ())
-    return any(each["name"] == "store" and "running" in each.get("state", {}) for each in containers)
+    return any(status["name"] == "store" and "running" in status.get("state", {}) for status in containers)
 
 
 def _names(pods: Sequence[Body]) -> str:
@@ -273,6 +301,6 @@ def _names(pods: Sequence[Body]) -> str:
 def _totals(views: Sequence["PodView"]) -> Body:
     """Return running and total queues, e.g. `2/3`, and the rounded number of their messages."""
     summaries = [view.queue_summary for view in views]
-    running = sum(each.running for each in summaries)
-    total = sum(each.total for each in summaries)
-    return {"queues": f"{running}/{total}", "messages": rounded(sum(each.messages for each in summaries))}
+    running = sum(summary.running for summary in summaries)
+    total = sum(summary.total for summary in summaries)
+    return {"queues": f"{running}/{total}", "messages": rounded(sum(summary.messages for summary in summaries))}

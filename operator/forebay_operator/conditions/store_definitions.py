@@ -1,4 +1,4 @@
-"""The statuses of StoreExchanges, StoreUsers, StoreImports and StorePolicies."""
+"""Computes the statuses of StoreExchange, StoreUser, StoreImport and StorePolicy resources."""
 
 from collections.abc import Sequence
 from datetime import datetime
@@ -17,13 +17,16 @@ if TYPE_CHECKING:
 def definition_status(
     child: Body, views: Sequence["PodView"], now: datetime, issue: ResourceIssue | None = None
 ) -> Body:
-    """Return the complete new status of a kind that has conditions only. `views` are the pods of its Store."""
+    """Build the new status of a Store's child resource, such as a StoreExchange, from its Ready condition alone.
+
+    `views` are the statuses that the Store's pods reported.
+    """
     parent = f"Store {child['spec']['storeRef']['name']}"
     return build_status(child, {"Ready": child_ready(child, parent, views, is_held=False, issue=issue)}, now)
 
 
 def policy_status(policy: Body, views: Sequence["PodView"], now: datetime, issue: ResourceIssue | None = None) -> Body:
-    """Like `definition_status`, with the number of queues to which a StorePolicy applies."""
+    """Return the complete new status of a StorePolicy, with the number of queues to which it applies."""
     status = definition_status(policy, views, now, issue)
     spec = policy["spec"]
     name = spec.get("policyName") or name_of(policy)

@@ -33,42 +33,47 @@ def storequeue_status(
 ) -> Body:
     """Return the complete new status of a StoreQueue. `views` are the pods of its Store."""
     found = find_queues(queue, views)
-    summary: Body = {"consumers": sum(each.consumers for each in found)}
+    summary: Body = {"consumers": sum(status.consumers for status in found)}
     if found:
         summary["messages"] = rounded(sum(map(total_messages, found)))
-        summary["ready"] = rounded(sum(each.ready for each in found))
-        summary["unacknowledged"] = rounded(sum(each.unacked for each in found))
+        summary["ready"] = rounded(sum(status.ready for status in found))
+        summary["unacknowledged"] = rounded(sum(status.unacked for status in found))
         if settings := found[0].settings:
-            summary["settings"] = [{"name": each.name, "value": each.value, "source": each.source} for each in settings]
-    if not any(each.messages or each.state == pb.QUEUE_STATE_RUNNING for each in found):
+            summary["settings"] = [{"name": row.name, "value": row.value, "source": row.source} for row in settings]
+    if not any(status.messages or status.state == pb.QUEUE_STATE_RUNNING for status in found):
         summary |= previous_fields(queue, SUMMARY_FIELDS)
     states = {"Ready": storequeue_ready(queue, found, views, issue)}
     name = configured_name(queue)
-    problems = [each for view in reachable_pods(views) for each in view.degradations_of("StoreQueue", name)]
+    problems = [entry for view in reachable_pods(views) for entry in view.degradations_of("StoreQueue", name)]
     if problems:
-        states["Degraded"] = ConditionState(TRUE, problems[0].reason, "; ".join(each.message for each in problems))
+        states["Degraded"] = ConditionState(TRUE, problems[0].reason, "; ".join(issue.message for issue in problems))
     return build_status(queue, states, now) | summary
 
 
 def storequeue_ready(
     queue: Body, found: Sequence[pb.QueueStatus], views: Sequence["PodView"], issue: ResourceIssue | None
 ) -> ConditionState:
-    """Return Ready: True if the latest generation is applied and the queue is running."""
+    """Return a StoreQueue's Ready condition.
+
+    It is True if the Store has applied the latest spec and the queue is running.
+    """
     parent = f"Store {queue['spec']['storeRef']['name']}"
     state = child_ready(queue, parent, views, is_held=bool(found), issue=issue)
     if state.status != TRUE:
         return state
-    if any(each.reason == "ReplicaOutdated" for view in reachable_pods(views) for each in view.degradations):
+    if any(entry.reason == "ReplicaOutdated" for view in reachable_pods(views) for entry in view.degradations):
         return ConditionState(FALSE, "ServiceNotReady", f"{parent} does not serve its data; see its conditions")
-    for each in found:
-        if each.state == pb.QUEUE_STATE_CRASHED:
-            return ConditionState(FALSE, "Crashed", f"{each.reason}; the queue is being restarted; see the Store's log")
-        if each.state == pb.QUEUE_STATE_RECOVERING:
+    for status in found:
+        if status.state == pb.QUEUE_STATE_CRASHED:
+            return ConditionState(
+                FALSE, "Crashed", f"{status.reason}; the queue is being restarted; see the Store's log"
+            )
+        if status.state == pb.QUEUE_STATE_RECOVERING:
             return ConditionState(FALSE, "Recovering", "the queue is loading its messages from disk")
     return state
 
 
 def find_queues(storequeue: Body, views: Sequence["PodView"]) -> list[pb.QueueStatus]:
-    """Return a StoreQueue's state in each responding pod that has it."""
+    """Return the statuses that the Store's pods report for one StoreQueue."""
     uid = storequeue["metadata"]["uid"]
     return [queue for view in reachable_pods(views) if (queue := view.queue_of(uid))]

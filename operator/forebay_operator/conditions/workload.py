@@ -27,7 +27,7 @@ def is_ready(pod: Body) -> bool:
 
 
 def is_ready_since(pod: Body, time: datetime) -> bool:
-    """Return whether a Pod has been ready since that time or longer."""
+    """Return whether a Pod has been ready since `time` or longer."""
     since = _condition(pod, "Ready").get("lastTransitionTime")
     return is_ready(pod) and (not since or datetime.fromisoformat(since) <= time)
 
@@ -36,7 +36,7 @@ def is_being_created(pod: Body) -> bool:
     """Return whether a Pod has a node, but no container yet. Only its Events say what it waits for."""
     status = pod.get("status", {})
     containers = *status.get("initContainerStatuses", ()), *status.get("containerStatuses", ())
-    is_waiting = bool(containers) and all("waiting" in each.get("state", {}) for each in containers)
+    is_waiting = bool(containers) and all("waiting" in container.get("state", {}) for container in containers)
     return status.get("phase") == "Pending" and is_waiting and not diagnose_pod(pod)
 
 
@@ -120,16 +120,22 @@ class Workload:
     """The StatefulSet and Pods of a service or a managed Spill."""
 
     statefulset: Body | None = None
-    """None until it exists."""
+    """The StatefulSet, or None until it exists."""
     pods: Sequence[Body] = ()
     annotations: Mapping[str, str] = field(default_factory=dict)
-    """The desired annotations of the Pod template, which stand for settings read at startup."""
+    """The annotations that the Pod template should have.
+
+    They represent settings that a Pod reads only at startup, so a Pod with other values is outdated.
+    """
     refusal: ResourceIssue | None = None
-    """Why the API server refuses the missing Pods."""
+    """The reason why the API server refuses to create the StatefulSet's Pods, such as an exceeded quota, or None."""
     delay: str = ""
-    """Why the containers of a Pod have not been created yet. That often passes by itself."""
+    """The reason why a node has not created a Pod's containers yet, or an empty string.
+
+    Such delays often end without intervention.
+    """
     lost_node: ResourceIssue | None = None
-    """Names the Pods whose node does not respond. Their own status is out of date."""
+    """An issue that names the Pods whose node does not respond, and whose own status is therefore out of date."""
 
     @property
     def replicas(self) -> int:
@@ -138,7 +144,7 @@ class Workload:
 
     @property
     def pod_names(self) -> list[str]:
-        """Names of the desired Pods, by ordinal."""
+        """The names of the Pods that the StatefulSet should have: `NAME-0`, `NAME-1` and so on."""
         name = self.statefulset["metadata"]["name"] if self.statefulset else ""
         return [f"{name}-{ordinal}" for ordinal in range(self.replicas)]
 
@@ -155,9 +161,10 @@ class Workload:
 
     @property
     def superseded(self) -> list[Body]:
-        """The Pods of an older template that the operator has to delete.
+        """The Pods that were created from an older template, and that the operator must delete itself.
 
-        None until the controller has observed the latest spec: its `updateRevision` is stale before that.
+        The list is empty until the StatefulSet controller has observed the latest spec. Before that, the StatefulSet's
+        `status.updateRevision` may still name the previous template.
         """
         if self.statefulset is None or not self.is_on_delete:
             return []
@@ -195,7 +202,10 @@ class Workload:
 
     @property
     def outdated(self) -> frozenset[str]:
-        """Names of the Pods that started with settings other than the desired ones."""
+        """The names of the Pods that still run with old settings.
+
+        They are recognized by annotations that differ from the desired Pod template.
+        """
         wanted = self.annotations.items()
         return frozenset(
             pod["metadata"]["name"] for pod in self.pods if not wanted <= pod["metadata"].get("annotations", {}).items()

@@ -1,4 +1,7 @@
-"""Builds a service's configuration document and assigns its revision."""
+"""Combines a service's resources and Secret values into the configuration that its pods receive.
+
+It also chooses the revision number of that configuration.
+"""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
@@ -19,43 +22,49 @@ SecretValues = Mapping[str, Mapping[str, str]]
 
 @dataclass(frozen=True, eq=False)
 class Composition:
-    """A service's desired configuration, before a revision is assigned."""
+    """A service's desired configuration (its resources and their Secret values), before it gets a revision number."""
 
     entries: Mapping[Identity, Entry] = field(default_factory=dict)
-    """The Spill, the service, the Outfeeds that peers target, then the children."""
+    """The configuration's resources, in order: the Spill, the service, the Outfeeds that peers target, the children."""
     secrets: Mapping[str, Mapping[str, Secret]] = field(default_factory=dict)
     """The referenced Secret values that exist, by `namespace/name` and key."""
     missing_secrets: Mapping[Identity, tuple[Violation, ...]] = field(default_factory=dict)
     """The unresolved Secret references of each resource."""
     originals: Mapping[tuple[str, str], str] = field(default_factory=dict, repr=False)
-    """The text from which each value was made."""
+    """The raw text of each Secret value, by Secret name and key.
+
+    The next configuration compares its values with these to find out which ones have not changed.
+    """
 
     @cached_property
     def by_identity(self) -> Mapping[Identity, Body]:
-        """The manifests of the entries."""
+        """The manifest of each resource in the configuration, by kind, namespace and name."""
         return {identity: entry.manifest for identity, entry in self.entries.items()}
 
     @cached_property
     def manifests(self) -> tuple[Body, ...]:
-        """The manifests in the order of a document: the children come last, sorted by name."""
-        first = [each for each in self.entries if each[0] not in CHILD_KINDS]
-        children = sorted(each for each in self.entries if each[0] in CHILD_KINDS)
-        return tuple(self.by_identity[each] for each in (*first, *children))
+        """The manifests in the order in which they are sent to the pods.
+
+        Child resources, such as queues, come last and are sorted by name.
+        """
+        first = [key for key in self.entries if key[0] not in CHILD_KINDS]
+        children = sorted(key for key in self.entries if key[0] in CHILD_KINDS)
+        return tuple(self.by_identity[key] for key in (*first, *children))
 
     def at(self, revision: int) -> ConfigDocument:
-        """Return the document with the given revision."""
+        """Return this configuration as a `ConfigDocument` for the pods, numbered with `revision`."""
         return ConfigDocument(revision, self.manifests, self.secrets)
 
     def values_of(self, identity: Identity) -> list[Secret | None]:
-        """Return the values that a resource refers to."""
-        return [self.secrets.get(name, {}).get(each.key) for _, name, each in self.entries[identity].references]
+        """Return the Secret values that a resource refers to, with None for each missing one."""
+        return [self.secrets.get(name, {}).get(ref.key) for _, name, ref in self.entries[identity].references]
 
     def equals(self, other: "Composition") -> bool:
-        """Return whether both have the same content."""
+        """Return whether two configurations have the same resources and Secret values."""
         return self.entries == other.entries and self.secrets == other.secrets
 
     def has_same(self, identity: Identity, other: "Composition") -> bool:
-        """Return whether both have a resource, with the same spec and Secret values."""
+        """Return whether both configurations contain a resource, with the same spec and Secret values."""
         if identity not in self.entries or self.entries[identity] != other.entries.get(identity):
             return False
         return self.values_of(identity) == other.values_of(identity)
@@ -69,11 +78,11 @@ def compose(
     secrets: SecretValues,
     previous: Composition | None = None,
 ) -> Composition:
-    """Compose a service's configuration. What has not changed is taken from `previous`.
+    """Build a service's configuration from its resources and Secrets, reusing unchanged items of `previous`.
 
-    `secrets` holds the existing Secrets among `referenced_secrets`. A child that is invalid or lacks its Secret stays
-    in the document: the service then keeps its previous version, whereas it would detach or drop the data of an omitted
-    one.
+    `secrets` has the values of the referenced Secrets that exist. A child resource, such as a queue, is included even
+    if it is invalid or its Secret is missing. The service then keeps running the previous version of that child. If the
+    child were left out, the service would treat it as deleted, and stop serving or drop its data.
     """
     spills = [with_managed_url(spill)] if spill else []
     resources = [*spills, service, *sorted(targets, key=identity_of), *sorted(children, key=identity_of)]
@@ -83,7 +92,10 @@ def compose(
 def composed(
     resources: Iterable[Body], secrets: Mapping[str, Mapping[str, str | Secret]], previous: Composition | None = None
 ) -> Composition:
-    """Compose a configuration from resources in the given order, without duplicates."""
+    """Build a service's configuration from `resources` and the Secret values that they refer to.
+
+    The resources keep their order, and a repeated resource is included once.
+    """
     previous = previous or Composition()
     entries = {}
     for body in resources:
@@ -107,7 +119,10 @@ def composed(
 
 
 def _secret(previous: Composition, name: str, key: str, text: str, *, is_password_file: bool) -> Secret:
-    """Return the previous object for an unchanged value, which makes later comparisons free."""
+    """Wrap the text of one Kubernetes Secret key in a `Secret` object.
+
+    If the text is unchanged, reuse the object from the `previous` configuration, so that later comparisons are fast.
+    """
     known = previous.secrets.get(name, {}).get(key)
     if known is not None and previous.originals.get((name, key)) == text:
         return known
@@ -116,9 +131,10 @@ def _secret(previous: Composition, name: str, key: str, text: str, *, is_passwor
 
 
 def next_revision(stored: int, reported: Iterable[int], *, changed: bool) -> int:
-    """Return the revision to store: a higher one if the content changed or a pod is ahead.
+    """Return the revision number under which to store a service's configuration.
 
-    `stored` is the Secret's revision, or 0; `reported` are those of the pods.
+    `stored` is the number that is stored now, or 0, and `reported` are the numbers that the pods have applied. If the
+    content has changed, or a pod reports a number above `stored`, the result is higher than all of them.
     """
     highest = max(reported, default=0)
     return max(stored, highest) + 1 if changed or highest > stored else stored

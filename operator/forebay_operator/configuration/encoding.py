@@ -1,4 +1,7 @@
-"""Encodes a configuration as one document or as parts, and decides which of these its pods can start from."""
+"""Encodes a service's configuration for storage, either as one document or split into parts.
+
+The choice depends on its size, and on whether the service's pods can read parts.
+"""
 
 import zlib
 from collections.abc import Collection, Mapping, Sequence
@@ -16,28 +19,42 @@ from forebay_operator.configuration.composition import Composition
 from forebay_operator.configuration.entry import part_of
 
 MAX_DOCUMENT_BYTES = 1024 * 1024 - 1024
-"""Kubernetes limits a Secret's values to 1 MiB in total, and the revision is one of them."""
+"""Maximum bytes of configuration in one Secret. Kubernetes limits its values to 1 MiB, including the revision."""
 MAX_PARTS_BYTES = 13 * 1024 * 1024
-"""Two configurations of this size fit in a Store's Secrets, and one fits in a gRPC request."""
+"""Maximum compressed size in bytes of a configuration that is spread over several Secrets.
+
+At this size, a Store's Secrets can hold the old and the new configuration at the same time, and a whole configuration
+fits in one gRPC request.
+"""
 SMALL_RESOURCES = 200
 SMALL_SECRET_LENGTH = 64 * 1024
-"""A configuration within both of these stays one document, which every release can read."""
+"""Maximum total length of the Secret values for a configuration to count as small.
+
+A small configuration also has at most `SMALL_RESOURCES` resources. It is stored as a single document, because every
+release can read that format.
+"""
 LONG_VALUE = 16 * 1024
-"""A longer Secret value has a part of its own."""
+"""Length above which a Secret value is stored in a separate part of a split configuration."""
 
 
 class PartSupport(Enum):
-    """Whether the present and future pods of a service can start from parts."""
+    """Whether a service's pods can load a configuration that is split into parts instead of being one document.
+
+    This covers both the running pods and those that will be started later.
+    """
 
     NONE = auto()
     UNCERTAIN = auto()
-    """Parts are used only if one document would be too large."""
+    """It is not known whether the pods can load a split configuration.
+
+    It is therefore split only if a single document would be too large.
+    """
     FULL = auto()
 
 
 @dataclass(frozen=True)
 class Encoding:
-    """A configuration as either one document or parts."""
+    """A service's configuration in compressed form. It is either a single `document`, or split into several `parts`."""
 
     document: bytes = field(default=b"", repr=False)
     parts: Sequence[Part] = ()
@@ -45,12 +62,12 @@ class Encoding:
 
     @cached_property
     def pieces(self) -> Mapping[str, memoryview]:
-        """The pieces of all parts, by name."""
+        """The data chunks of all parts of the configuration, by name. Each is stored under one key of a Secret."""
         return {name: data for part in self.parts for name, data in part.pieces.items()}
 
     @property
     def excess(self) -> str:
-        """The size and the limit that it exceeds; empty if it can be stored."""
+        """A description of the size limit that the configuration exceeds, or empty if it can be stored."""
         size = len(self.document) + sum(len(part.data) for part in self.parts)
         if self.parts and size > MAX_PARTS_BYTES:
             return f"the compressed configuration takes {size:,} bytes, but at most {MAX_PARTS_BYTES:,} can be stored"
@@ -73,7 +90,7 @@ def encoded(composition: Composition, support: PartSupport, previous: Encoding) 
 
 
 def remedy(composition: Composition, support: PartSupport) -> str:
-    """Return what to do about a configuration that is too large."""
+    """Return advice for the user on how to fix a configuration that exceeds the size limit."""
     kinds = [kind for kind, _, _ in composition.entries]
     if "ConduitNode" in kinds:
         return "shorten its lists, e.g. spec.resources"
@@ -106,7 +123,7 @@ def _divided(composition: Composition, previous: Collection[Part]) -> list[Part]
 
 
 def _manifests_by_label(composition: Composition) -> dict[str, list[Body]]:
-    """Return each part's manifests in one order, so that equal parts are recognized."""
+    """Group the manifests by configuration part. They are sorted, so that an unchanged part compares equal."""
     manifests: dict[str, list[Body]] = {}
     for _, entry in sorted(composition.entries.items(), key=itemgetter(0)):
         manifests.setdefault(str(entry.part), []).append(entry.manifest)

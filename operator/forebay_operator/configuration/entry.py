@@ -1,4 +1,4 @@
-"""One resource as a configuration holds it."""
+"""Defines `Entry`, the form in which one resource is included in a service's configuration."""
 
 import zlib
 from collections.abc import Sequence
@@ -11,42 +11,57 @@ from forebay_operator.body import Body
 from forebay_operator.configuration.secrets import qualified_name, references_in
 
 PARTS = 64
-"""Number of parts among which the manifests and the short Secret values are divided."""
+"""Number of hash buckets ("parts") into which a large configuration is split.
+
+Each manifest and each short Secret value goes into one of them.
+"""
 METADATA = ("name", "namespace", "uid", "generation")
 """The metadata that services read. Labels and annotations would only cause needless revisions."""
 OPERATOR_FIELDS = ("clientNamespaces", "serverNames")
-"""Fields of a service that only the operator reads. Pods that are pinned to an earlier release do not know them."""
+"""Spec fields that only the operator uses, and that are left out of the configuration for the pods.
+
+Pods that run an earlier release would not recognize these fields.
+"""
 
 
 def part_of(name: str) -> int:
-    """Return the number of the part that holds a manifest or a short Secret value."""
+    """Hash the name of a manifest or short Secret value to the number of the configuration part that stores it."""
     return zlib.crc32(name.encode()) % PARTS
 
 
 class Entry(NamedTuple):
-    """One resource of a configuration. Later compositions share it until the resource changes."""
+    """One resource in a service's configuration. Later configurations reuse this object until the resource changes."""
 
     manifest: Body
     references: Sequence[tuple[Path, str, SecretReference]]
-    """With the `namespace/name` of each Secret."""
+    """The Secret keys that the resource refers to.
+
+    Each tuple has the path of the field in the spec, the Secret's `namespace/name`, and the reference itself.
+    """
     part: int
-    """The number of its part."""
+    """The number of the part that contains this resource when a large configuration is split into parts."""
 
     @classmethod
     def of(cls, body: Body) -> "Entry":
-        """Reduce a resource to its identity and spec, and find its references."""
+        """Create the configuration entry for a Kubernetes resource.
+
+        It keeps only the resource's identity and spec, and lists the Secrets that the spec refers to.
+        """
         metadata = {name: body["metadata"][name] for name in METADATA if name in body["metadata"]}
         manifest = {"apiVersion": body["apiVersion"], "kind": body["kind"], "metadata": metadata}
-        references = tuple((path, qualified_name(body, each), each) for path, each in references_in(body))
+        references = tuple((path, qualified_name(body, ref), ref) for path, ref in references_in(body))
         return cls(manifest | {"spec": _spec_for_pods(body)}, references, part_of(metadata["name"]))
 
     @classmethod
     def reused(cls, known: "Entry | None", body: Body) -> "Entry":
-        """Like `of`, but return the earlier entry of that name if it is the same."""
+        """Return the configuration entry for the resource `body`.
+
+        The previous entry, `known`, is reused if the resource has not changed.
+        """
         return known if known and known.matches(body) else cls.of(body)
 
     def matches(self, body: Body) -> bool:
-        """Return whether a resource of the same name would give this entry."""
+        """Return whether this entry is still up to date: `body` has the same UID, generation and spec."""
         known = self.manifest["metadata"]
         metadata = body["metadata"]
         spec = _spec_for_pods(body)

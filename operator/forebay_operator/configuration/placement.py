@@ -1,6 +1,8 @@
-"""Assigns the pieces of a configuration to Secrets, without disturbing those of the stored one.
+"""Decides which Secret stores each chunk of a large configuration.
 
-Pods can therefore start from the stored index at any moment, and writing the new index is the only step that counts.
+The main Secret has an index that lists the content of the current configuration. New chunks are placed without
+overwriting the chunks in use, so a pod can start at any moment and read a complete configuration. Writing the new index
+then switches to the new configuration atomically.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -9,23 +11,30 @@ from itertools import chain
 from forebay_operator.configuration.encoding import MAX_DOCUMENT_BYTES
 
 BESIDE_INDEX_BYTES = 64 * 1024
-"""New pieces stay in the Secret of the index up to this size, so that most changes are one small write."""
+"""Maximum bytes of new configuration chunks that are stored in the main Secret, beside the list of parts.
+
+Most changes therefore need only one small write.
+"""
 
 Sizes = Mapping[str, int]
-"""The sizes of pieces, by name."""
+"""A mapping from the name of each chunk of a stored configuration to its size in bytes."""
 
 
 def place(wanted: Sizes, stored: Collection[str], secrets: Sequence[Sizes]) -> tuple[list[str], dict[int, list[str]]]:
-    """Return the pieces to store beside the index, and all pieces of each further Secret that has to be written.
+    """Decide in which Secret to store each new chunk of a large configuration.
 
-    `secrets` is what those hold now, and `stored` are the pieces that the present index lists.
+    Such a configuration is spread over one main Secret and several extra Secrets. `wanted` has the chunks of the new
+    configuration. `stored` names the chunks of the current configuration, which must not be removed yet. `secrets` is
+    the current content of the extra Secrets.
+
+    Returns the chunk names for the main Secret, and the full list of chunk names for each extra Secret that changes.
     """
-    placed = {name for each in secrets for name in each}
+    placed = {name for sizes in secrets for name in sizes}
     new = [name for name in wanted if name not in placed]
     if sum(wanted[name] for name in new) <= BESIDE_INDEX_BYTES:
         return new, {}
-    kept = [{name: size for name, size in each.items() if name in wanted or name in stored} for each in secrets]
-    free = [MAX_DOCUMENT_BYTES - sum(each.values()) for each in kept]
+    kept = [{name: size for name, size in sizes.items() if name in wanted or name in stored} for sizes in secrets]
+    free = [MAX_DOCUMENT_BYTES - sum(sizes.values()) for sizes in kept]
     changed: dict[int, dict[str, int]] = {}
     rest = sum(wanted[name] for name in new)
     for name in new:

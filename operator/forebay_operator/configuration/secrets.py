@@ -15,7 +15,7 @@ from forebay_operator.valkey_secret import URL, valkey_name
 
 PARTS = ("apiVersion", "kind", "spec")
 WITHOUT_SECRETS = ("StoreQueue", "StoreExchange", "StorePolicy", "StoreImport")
-"""Kinds that need not be parsed, of which a Store can have thousands."""
+"""The kinds that cannot refer to Secrets, and so need not be parsed. A Store can have thousands of them."""
 CACHE_SIZE = 16_384
 """Number of resources whose references are cached."""
 
@@ -39,7 +39,10 @@ def references_in(body: Body) -> Sequence[tuple[Path, SecretReference]]:
 
 @lru_cache(maxsize=CACHE_SIZE)
 def _references(manifest: bytes) -> tuple[tuple[Path, SecretReference], ...]:
-    """Parse the references in a serialized manifest. Cached, because parsing thousands per reconcile takes seconds."""
+    """Return the Secret references in a serialized manifest.
+
+    The result is cached, because parsing thousands of manifests in every reconcile would take seconds.
+    """
     return tuple(references(read_object(marshal.loads(manifest), lenient=True).resource))  # noqa: S302 our own
 
 
@@ -58,7 +61,11 @@ def secret_texts(secret: Body) -> dict[str, str]:
 
 
 def with_managed_url(spill: Body) -> Body:
-    """Return a Spill as services see it: `spec.managed` becomes a `urlFrom` for the Valkey's Secret."""
+    """Return a Spill's manifest in the form that is sent to service pods.
+
+    If the operator runs the Spill's Valkey, `spec.managed` is replaced by a `urlFrom` that refers to the Valkey's
+    Secret.
+    """
     spec = spill.get("spec")
     if not isinstance(spec, dict) or "managed" not in spec:
         return spill

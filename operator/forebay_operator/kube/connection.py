@@ -36,7 +36,10 @@ async def configuration() -> Configuration:
 
 
 async def connect(watches: int = 0) -> ApiClient:
-    """Return an API client that has a further connection for each of its `watches`. Raises `SettingsFileError`."""
+    """Return a client for the Kubernetes API server.
+
+    Its connection pool is enlarged by `watches` connections, one for each watch. Raises `SettingsFileError`.
+    """
     loaded = await configuration()
     loaded.connection_pool_maxsize += watches
     return ApiClient(loaded)

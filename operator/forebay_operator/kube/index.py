@@ -1,10 +1,14 @@
-"""An in-memory index of the children of services, which watch events keep up to date.
+"""An in-memory index of the resources that belong to services, such as queues and users.
 
-kopf's own indexes cannot serve. They keep an object that was deleted while a watch was interrupted, and do not tell an
-empty namespace from one that has not been listed yet. The first would keep a revoked user, the second detach queues.
+Watch events keep it up to date. kopf's own indexes are not used, for two reasons:
 
-This index therefore compares its size with the API server's count at intervals, and lists a kind again while its watch
-is down, or before a resource is refused because its grant, Secret or password line seems to be missing.
+- They keep an object that was deleted while the watch was interrupted. A deleted user would keep its access.
+- They do not distinguish an empty namespace from one that has not been listed yet. Existing queues would be taken out
+  of service as if they had been deleted.
+
+This index regularly compares its number of objects with the API server's count. It lists a kind again while the watch
+for that kind is down. It also does so before a resource is rejected for a missing permission, Secret or password, in
+case the watch is merely behind.
 """
 
 import asyncio
@@ -46,19 +50,29 @@ class Collection:
     listed_version: int | None = None
     """The resourceVersion of the last list; None until there is one."""
     is_doubted: bool = False
-    """Whether its watch was interrupted, or an event contradicted a newer entry, as after a restore of etcd."""
+    """Whether the cached resources may be out of date, and must be listed again.
+
+    It is set when the watch is interrupted. It is also set when an event contradicts a cached resource with a higher
+    resourceVersion, which happens after etcd is restored from a backup.
+    """
     bodies: dict[tuple[str, str], Body] = field(default_factory=dict)
-    """By namespace and name."""
+    """The resources, by namespace and name."""
     by_parent: dict[tuple[str, str], dict[str, Body]] = field(default_factory=dict)
-    """By namespace and reference to the parent, then by name."""
+    """An index of the cached resources by their parent service.
+
+    The outer key is the resource's namespace and the parent's name. The inner key is the resource's name.
+    """
     arrived: list[Change] | None = None
-    """The events since the start of a running list."""
+    """The watch events that have arrived during a running list request, or None if none is running."""
     deletions: dict[object, set[str]] = field(default_factory=dict)
-    """For each running `catch_up`, the UIDs of the resources that were deleted since its start."""
+    """The UIDs of the resources that were deleted during a running `catch_up` request, with one set per request.
+
+    They keep a stale response from adding a deleted resource to the cache again.
+    """
     listing: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     def take(self, change: Change) -> None:
-        """Apply an event, unless the entry is newer."""
+        """Update the cached resources from a watch event. An event that is older than the cached copy is ignored."""
         if self.arrived is not None:
             self.arrived.append(change)
         body = change.body
@@ -77,7 +91,11 @@ class Collection:
             self.is_doubted = True
 
     async def catch_up(self, snapshot: Awaitable[tuple[list[Body], str]]) -> bool:
-        """Take the new and newer resources of a partial list, and return whether more than a status changed."""
+        """Update the cache from a list request, to pick up changes that the watch has not delivered yet.
+
+        `snapshot` is the pending request, which may cover only some of the resources. Listed resources that are new, or
+        newer than the cached ones, are stored. Return whether anything other than a status changed.
+        """
         deleted = self.deletions[snapshot] = set()
         try:
             bodies, _ = await snapshot
@@ -87,7 +105,11 @@ class Collection:
         return any(changes)
 
     def replace(self, bodies: list[Body], version: int) -> list[Change]:
-        """Take the result of a list and the events that overtook it, and return what the watch had not shown."""
+        """Replace the cached resources with the result of a list request.
+
+        Return the differences, which are the changes that the watch has missed. Watch events that arrived during the
+        request are then applied on top of the result.
+        """
         listed = set(map(_key, bodies))
         changes = [Change(self.kind, body, deleted=True) for key, body in self.bodies.items() if key not in listed]
         for change in changes:
@@ -109,7 +131,7 @@ class Collection:
         return self.bodies.get(_key(body)) is not held
 
     def _put(self, body: Body) -> bool:
-        """Store a resource, and return whether more than its status changed."""
+        """Put a resource in the cache. Return True if it is new, or if something other than its status has changed."""
         held = self.bodies.get(_key(body))
         if held and _content(held) == _content(body):
             held["status"] = body.get("status", {})
@@ -130,10 +152,11 @@ class Collection:
 
 
 class ChildIndex:
-    """The children of all services. A kind is listed at its first use, so that no answer is ever partial.
+    """A cache of the resources that belong to services, such as queues and users.
 
-    A resource is the same object until more than its status changes, so callers can cache by identity. They must not
-    modify it, except to record a status that they wrote.
+    The first lookup of a kind lists it from the API server, so a result is never incomplete. Lookups return the same
+    Python object for a resource until something other than its status changes, so callers can detect changes with `is`.
+    Callers must not modify that object, except to record a status that they have written.
     """
 
     def __init__(self, kube: KubeClient, *, cluster_wide: bool) -> None:
@@ -142,7 +165,10 @@ class ChildIndex:
         self._collections: dict[tuple[str, str], Collection] = {}
 
     async def children(self, kind: Kind, namespace: str, parent: str) -> list[Body]:
-        """Return the resources whose reference, in the form of `referenced_name`, is `parent`. Raises `KubeError`."""
+        """Return the resources of one kind in `namespace` that belong to the service `parent`.
+
+        `parent` is the service's name, or `NAMESPACE/NAME` if the service is in another namespace. Raises `KubeError`.
+        """
         key = kind.kind, self._scope(namespace)
         collection = self._collections.get(key) or self._collections.setdefault(key, Collection(kind, key[1]))
         if collection.listed_version is None:
@@ -152,23 +178,27 @@ class ChildIndex:
         return list(collection.by_parent.get((namespace, parent), {}).values())
 
     def handle_event(self, kind: Kind, body: Mapping[str, Any], *, deleted: bool) -> None:
-        """Record a watch event of any kind."""
+        """Update the cached resources from a Kubernetes watch event.
+
+        Events for kinds that are not cached are ignored.
+        """
         if collection := self._collections.get((kind.kind, self._scope(body["metadata"]["namespace"]))):
             collection.take(Change(kind, trimmed(body), deleted))
 
     def forget(self, namespace: str) -> None:
-        """Drop a namespace whose watches stop or start."""
-        self._collections = {key: each for key, each in self._collections.items() if each.namespace != namespace}
+        """Discard the cached resources of a namespace. Call this when its watches stop or start."""
+        self._collections = {key: kept for key, kept in self._collections.items() if kept.namespace != namespace}
 
     def doubt(self) -> None:
-        """Have the next `repair` list everything, because the watches are interrupted."""
+        """Mark all cached resources as possibly stale. The next `repair` then lists them from the API server again."""
         for collection in self._collections.values():
             collection.is_doubted = True
 
     async def catch_up(self, resources: Iterable[Identity]) -> bool:
-        """List the kinds of these resources in their namespaces, and return whether a watch is behind.
+        """Refresh the cache from the API server, and return whether it had missed a change.
 
-        Without a quick answer, it is not.
+        For each of `resources`, all objects of the same kind in its namespace are listed. A request that fails, or
+        takes longer than `CATCH_UP_SECONDS`, counts as no change.
         """
         changed = False
 
@@ -181,11 +211,14 @@ class ChildIndex:
 
         with suppress(TimeoutError):
             async with asyncio.timeout(CATCH_UP_SECONDS):
-                await asyncio.gather(*(read(*each) for each in {identity[:2] for identity in resources}))
+                await asyncio.gather(*(read(*pair) for pair in {identity[:2] for identity in resources}))
         return changed
 
     async def repair(self, report: Callable[[Change], None], *, everything: bool = False) -> None:
-        """List again where a watch has missed something, or `everything`, and report each difference."""
+        """List resources again where a watch has missed events, and call `report` with each difference.
+
+        With `everything`, list all previously listed kinds again.
+        """
         for key, collection in list(self._collections.items()):
             try:
                 if collection.listed_version is not None and (everything or await self._is_outdated(collection)):
@@ -199,7 +232,11 @@ class ChildIndex:
                 log.warning("cannot check the index", kind=collection.kind.kind, problem=str(error))
 
     async def _is_outdated(self, collection: Collection) -> bool:
-        """A watch that resumes shows every existing resource, so it can have missed only deletions."""
+        """Return whether the cached resources of one kind must be listed again from the API server.
+
+        A watch that restarts reports all existing resources, so it can only miss deletions. To detect those, the number
+        of cached resources is compared with the API server's count.
+        """
         if collection.is_doubted or not collection.bodies:
             return collection.is_doubted
         before = len(collection.bodies)
@@ -219,7 +256,7 @@ class ChildIndex:
 
 
 def trimmed(body: Mapping[str, Any]) -> Body:
-    """Return a resource without the records of those who applied it, which are most of its size."""
+    """Return a resource without `managedFields` and the last-applied annotation, which are most of its size."""
     metadata = {name: value for name, value in body["metadata"].items() if name not in ("managedFields", "annotations")}
     annotations = body["metadata"].get("annotations") or {}
     if kept := {name: text for name, text in annotations.items() if name != LAST_APPLIED}:
@@ -228,7 +265,10 @@ def trimmed(body: Mapping[str, Any]) -> Body:
 
 
 def _content(body: Body) -> list[object]:
-    """Return all that matters but the status. A new CRD can change the spec's defaults, and not the generation."""
+    """Return a resource's spec and compared metadata.
+
+    The spec is included because a new CRD can change its defaults without changing the generation.
+    """
     return [body.get("spec"), *map(body["metadata"].get, COMPARED)]
 
 
@@ -241,5 +281,5 @@ def _parent(body: Body) -> tuple[str, str]:
 
 
 def _version(body: Body) -> int:
-    """Custom resources are stored in etcd, whose revisions are increasing integers."""
+    """Return the resourceVersion as an integer. Custom resources are stored in etcd, whose revisions increase."""
     return int(body["metadata"]["resourceVersion"])

@@ -12,39 +12,52 @@ from forebay_operator.kube.index import ALL_NAMESPACES
 from forebay_operator.kube.kinds import SECRET
 
 RESUME_SECONDS = 0.1
-"""Limits the requests if a proxy ends every watch at once."""
+"""Seconds to wait before resuming a watch, which limits the requests if a proxy ends every watch at once."""
 RETRY_SECONDS = 5.0
 FORBIDDEN_RETRY_SECONDS = 30.0
 
 Listener = Callable[[str, str], None]
-"""Receives a namespace and the `namespace/name` of a changed Secret. After a list, the name is empty: any may have."""
+"""A callback that is told about a changed Secret. It receives the watched namespace and the Secret's `namespace/name`.
+
+The second argument is empty after all Secrets were listed again, because any of them may have changed.
+"""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class SecretWatch:
-    """The versions of the Secrets in those namespaces whose watch is running."""
+    """Watches Kubernetes Secrets and keeps their current resourceVersions.
+
+    It knows the versions in a namespace only while that namespace's watch is running.
+    """
 
     def __init__(self, kube: KubeClient) -> None:
         self.listeners: list[Listener] = []
         self._kube = kube
         self._versions: dict[str, dict[str, str]] = {}
-        """By the namespace of the watch, then by `namespace/name`."""
+        """The Secrets' resourceVersions, by the namespace of the watch and then by `namespace/name`."""
         self._refused: set[str] = set()
         self._scope: list[str] = []
 
     @property
     def polled(self) -> dict[str, bool]:
-        """For each namespace that should be watched, whether its watch is not running."""
+        """Whether each namespace's Secrets must be polled, because its watch is not running."""
         return {namespace: namespace not in self._versions for namespace in self._scope}
 
     def version(self, name: str) -> str | None:
-        """Return the resourceVersion of `namespace/name`: empty if it does not exist, and None if it is not watched."""
+        """Return the resourceVersion of the Secret `name`, given as `namespace/name`.
+
+        Return an empty string if the Secret does not exist, and None if its namespace is not being watched.
+        """
         versions = self._versions.get(name.partition("/")[0], self._versions.get(ALL_NAMESPACES))
         return None if versions is None else versions.get(name, "")
 
     async def run(self, namespaces: Iterable[str], is_accessible: Callable[[str], Awaitable[bool]]) -> None:
-        """Watch until cancelled. `is_accessible` tells a missing permission from a namespace that was deleted."""
+        """Watch the Secrets of `namespaces` until cancelled.
+
+        If a watch is refused, `is_accessible` is used to find out whether a permission is missing or the namespace was
+        deleted.
+        """
         self._scope = list(namespaces)
         async with asyncio.TaskGroup() as tasks:
             for namespace in self._scope:
@@ -52,8 +65,8 @@ class SecretWatch:
             await asyncio.Event().wait()  # There may be no namespace.
 
     def take_list(self, namespace: str, secrets: Iterable[Body]) -> None:
-        """Begin to answer for a namespace, which has these Secrets."""
-        self._versions[namespace] = {_name(each): each["metadata"]["resourceVersion"] for each in secrets}
+        """Store the resourceVersions from a complete list of a namespace's Secrets, and notify the listeners."""
+        self._versions[namespace] = {_name(one): one["metadata"]["resourceVersion"] for one in secrets}
         self._notify(namespace, "")
 
     def take_event(self, namespace: str, secret: Body, *, deleted: bool) -> None:
@@ -90,7 +103,7 @@ class SecretWatch:
                 await asyncio.sleep(FORBIDDEN_RETRY_SECONDS)
 
     async def _watch(self, namespace: str) -> None:
-        """List, and then follow the changes until an error."""
+        """List the Secrets of a namespace, and then watch them for changes until a request fails."""
         secrets, version = await self._kube.snapshot(SECRET, namespace, _reduced, metadata_only=True)
         try:
             self.take_list(namespace, secrets)

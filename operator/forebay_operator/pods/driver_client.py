@@ -12,13 +12,14 @@ MAX_RESPONSE_BYTES = 1024**2
 
 
 class DriverError(OperatorError):
-    """A driver did not return a valid status."""
+    """A Spark driver did not return a valid status."""
 
 
 async def fetch_progress(address: Address) -> ArchiveProgress:
-    """Return a driver's status. Raises `DriverError`.
+    """Fetch the archive progress from a Spark driver's status endpoint. Raises `DriverError`.
 
-    A Compaction chooses its image, so the response is not trusted: it is bounded, validated and never followed.
+    A Compaction chooses its image, so the response is not trusted: its size is limited, its content is validated, and
+    redirects are not followed.
     """
     body = bytearray()
     try:

@@ -34,13 +34,19 @@ from forebay_operator.pods.pod_view import PodView, build_view
 STATUS_SECONDS = 5.0
 APPLY_SECONDS = 60.0
 LISTING_SECONDS = 10.0
-"""Age up to which a list of queues is only extended when queues are added."""
+"""Seconds for which a cached list of a Store's queues may be reused while queues are being added.
+
+Within this time, only the new queues are fetched.
+"""
 LISTED_PER_SECOND = 500
 MAX_LISTING_SECONDS = 20.0
-"""Listing takes time from a Store's clients, so a long list is renewed less often, up to this age."""
+"""Maximum age in seconds of a cached list of queues.
+
+Listing takes time from a Store's clients, so a long list is fetched less often.
+"""
 
 _OWN_ANSWER = ((LOCAL, "1"),)
-"""A mirror must not pass the primary's answer off as its own."""
+"""gRPC metadata that makes a mirror answer a call itself, instead of forwarding it to the primary."""
 _REMEDIES = {
     StatusCode.UNAVAILABLE: "check the pod's log, and whether a NetworkPolicy blocks the operator",
     StatusCode.DEADLINE_EXCEEDED: "check the pod's log, and whether it has enough CPU",
@@ -58,15 +64,19 @@ class PodClient:
         self.channel = channel
         self._slots = slots
         self._latest = PodView(name)
-        """The last full view."""
+        """The pod's most recent complete status. Statuses requested with `brief` are not stored here."""
         self._token = ""
-        """That of its results, so that the pod need not repeat those of thousands of resources."""
+        """The `results_token` from the pod's last complete status response.
+
+        The next request includes it, so that the pod reports only the resources whose apply results have changed.
+        """
         self._listed_at = 0.0
 
     async def view(self, *, brief: bool = False) -> PodView:
-        """Query the service's status and its kind-specific details. Each call times out after 5 s.
+        """Fetch the pod's status, with the details for its kind of service, such as a Store's queues.
 
-        A `brief` view tells nothing about single resources, and so costs the same for any number of them.
+        Each gRPC call times out after 5 s. With `brief`, the results for individual resources are left out, so the cost
+        does not grow with their number.
         """
         earlier = self._latest
         request = config_pb2.GetStatusRequest(brief=brief, results_since=self._token)
@@ -84,10 +94,11 @@ class PodClient:
                 return PodView(self.name, problem=describe_failure(error, self.channel.target))
 
     async def apply(self, document: ConfigDocument, parts: Sequence[Part] = (), known: Container[str] = ()) -> PodView:
-        """Apply a configuration, with a 60 s timeout, and return a fresh view.
+        """Send a configuration to the pod, with a 60 s timeout, and return the pod's new status.
 
-        If it has `parts`, only those that are not `known` to the pod are sent. A service that has a higher revision
-        ignores it, which the view's revision shows.
+        A split configuration is sent as `parts`. The pod already has the parts named in `known`, so their content is
+        left out. A pod that has a higher revision ignores the configuration. The returned status then shows that higher
+        revision.
         """
         request = config_pb2.ApplyRequest(revision=document.revision, brief=True)
         for part in parts:
@@ -105,7 +116,10 @@ class PodClient:
         return replace(view, problem=problem) if problem and not view.problem else view
 
     async def _details(self, status: config_pb2.GetStatusResponse, earlier: PodView) -> dict[str, Any]:
-        """Return the kind-specific fields of the view; none for an unconfigured service or a Store mirror."""
+        """Fetch the `PodView` fields that depend on the kind of service, such as a Store's queues.
+
+        The result is empty if the pod has no configuration or is a Store's mirror.
+        """
         query = DETAIL_QUERIES.get(status.service)
         if query is None or not status.revision:
             return {}
@@ -124,7 +138,7 @@ class PodClient:
             raise
 
     def _is_recent(self, view: PodView, *, has_additions: bool) -> bool:
-        """Return whether the queues of a view need not be listed again."""
+        """Return whether the view's list of queues is recent enough to be reused instead of fetched again."""
         limit = min(MAX_LISTING_SECONDS, len(view.queues) // LISTED_PER_SECOND)
         if has_additions and view.queues:
             limit = max(limit, LISTING_SECONDS)
@@ -147,14 +161,18 @@ async def query_store(channel: Channel) -> dict[str, Any]:
 
 def only_added_queues(status: config_pb2.GetStatusResponse) -> list[str] | None:
     """Return the UIDs of the StoreQueues that are new since the last status; None if other queues may have changed."""
-    if not status.results_are_changes or any(each.kind != "StoreUser" for each in status.outdated_resources):
+    if not status.results_are_changes or any(item.kind != "StoreUser" for item in status.outdated_resources):
         return None
-    added = [each for each in status.resources if each.kind != "StoreUser"]
-    return [each.uid for each in added] if all(each.kind == "StoreQueue" for each in added) else None
+    added = [item for item in status.resources if item.kind != "StoreUser"]
+    return [item.uid for item in added] if all(item.kind == "StoreQueue" for item in added) else None
 
 
 async def query_added_queues(channel: Channel, earlier: PodView, uids: Sequence[str]) -> dict[str, Any]:
-    """Like `query_store`, but take all other queues from an earlier view. Returns nothing if that is impossible."""
+    """Fetch only the new queues in `uids` from a Store, and combine them with the queues known from `earlier`.
+
+    Return the fields for the pod's new status. Return an empty dict if a fetched queue has the name of a known one, in
+    which case all queues must be listed again.
+    """
     added = await _list_queues(channel, uids) if uids else ()
     # It has taken over a declared queue, or is of a release that lists all.
     if any(queue.name in earlier.queue_summary.by_name for queue in added):

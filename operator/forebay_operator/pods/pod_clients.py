@@ -15,18 +15,21 @@ from forebay_operator.pods.pod_client import PodClient
 
 MAX_CONCURRENT_CALLS = 32
 MAX_BACKOFF_SECONDS = 5.0
-"""Kept short, so that a recovered pod is noticed soon."""
+"""Maximum delay in seconds between connection attempts. It is short, so that a recovered pod is noticed soon."""
 
 
 class PodEndpoint(NamedTuple):
-    """The cache key of a pod. It changes when the pod is recreated or gets a new IP address."""
+    """A pod's UID and IP address, under which its gRPC client is cached.
+
+    A recreated pod or a new address gives a different key.
+    """
 
     uid: str
     address: str
 
 
 class PodChannelSettings(ChannelSettings):
-    """Settings of a channel to a pod's IP address, which by itself does not show that it is inside the cluster."""
+    """Settings of a channel to a pod's IP address. It bypasses any proxy, because the address is in the cluster."""
 
     def options(self) -> list[tuple[str, int | str]]:
         """Return the gRPC channel options."""
@@ -34,7 +37,7 @@ class PodChannelSettings(ChannelSettings):
 
 
 class PodClients:
-    """Pod clients by service (`namespace/name`) and pod. Call `close` when done."""
+    """A cache of `PodClient`s by service (`namespace/name`) and pod. Call `close` when done."""
 
     def __init__(self, directory: Path) -> None:
         """`directory` receives the operator's certificates, in one subdirectory per service."""
@@ -44,7 +47,10 @@ class PodClients:
         self._clients: dict[str, dict[PodEndpoint, PodClient]] = {}
 
     def certificates(self, service: str) -> Certificates | None:
-        """Return the operator's certificate and trust bundle for a service; None before `trust`."""
+        """Return the client certificate and the trusted CAs with which the operator calls a service's pods.
+
+        Return None if `trust` has not been called for that service yet.
+        """
         directory = self._certificates.get(service)
         return directory.current if directory else None
 
@@ -62,9 +68,10 @@ class PodClients:
             self._certificates[service] = CertificateDirectory(path)
 
     def client(self, service: str, pod: Body, port: int, server_name: str) -> PodClient:
-        """Return the client for a pod that has an IP address. Call `trust` first.
+        """Return the gRPC client for a pod, which must have an IP address. Call `trust` for the service first.
 
-        A known pod keeps its port, because a new port applies only to pods created from the new template.
+        If the pod already has a client, `port` is ignored. A running pod keeps listening on its old port after the spec
+        changes.
         """
         clients, endpoint = self._clients.setdefault(service, {}), pod_endpoint(pod)
         if endpoint not in clients:
@@ -74,7 +81,10 @@ class PodClients:
         return clients[endpoint]
 
     async def retain(self, service: str, pods: Collection[Body]) -> None:
-        """Close the channels to all of a service's pods except these. With none, delete its certificates too."""
+        """Close the channels to a service's pods other than `pods`.
+
+        If `pods` is empty, also delete its certificates.
+        """
         endpoints = {pod_endpoint(pod) for pod in pods if pod.get("status", {}).get("podIP")}
         clients = self._clients.get(service, {})
         stale = [clients.pop(endpoint) for endpoint in clients.keys() - endpoints]

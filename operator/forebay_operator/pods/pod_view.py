@@ -19,7 +19,7 @@ from forebay.util.spill_usage import SpillUsage
 from forebay_operator.pods.queue_summary import QueueSummary
 
 ResultIndex = dict[tuple[str, str], ResourceResult]
-"""By kind and UID."""
+"""A mapping from a resource's kind and UID to the result of applying it."""
 
 
 @dataclass(frozen=True)
@@ -38,22 +38,22 @@ class PodView:
     version: str = ""
     """The software version, e.g. `0.1.0`."""
     parts: frozenset[str] | None = None
-    """The names of the parts of a configuration that it has; None if it accepts none."""
+    """The names of the configuration parts that the pod has, or None if it does not accept parts."""
     results: tuple[ResourceResult, ...] = ()
-    """The apply result of each resource in that configuration."""
+    """The result of applying each resource of the pod's current configuration."""
     known_index: ResultIndex | None = field(default=None, compare=False, repr=False)
-    """The index of `results`, if it need not be computed."""
+    """A precomputed value for `result_index`, or None to compute it from `results`."""
     degradations: tuple[Degradation, ...] = ()
     peers: tuple[outfeed_pb2.PeerStatus, ...] = ()
-    """An outfeed's peers, sorted by name. This and the following fields are empty until it is configured."""
+    """An outfeed's peers, sorted by name. Like all kind-specific fields, it is empty until the pod is configured."""
     queues: tuple[store_pb2.QueueStatus, ...] = ()
     """A store's queues; empty on a mirror."""
     known_summary: QueueSummary | None = field(default=None, compare=False, repr=False)
-    """The summary of `queues`, if it need not be computed."""
+    """A precomputed value for `queue_summary`, or None to compute it from `queues`."""
     members: tuple[str, ...] = ()
     """The in-sync replicas, primary first; set only on the primary of a store with mirrors."""
     usage: tuple[store_pb2.Usage, ...] = ()
-    """What a store's virtual hosts and users take of their limits."""
+    """The usage of a store's virtual hosts and users, measured against their limits."""
 
     forwarders: tuple[announcer_pb2.Forwarder, ...] = ()
     """An announcer's forwarders, sorted by name."""
@@ -70,12 +70,15 @@ class PodView:
     spill_backlogs: tuple[config_pb2.SpillBacklog, ...] = ()
     """The pod's largest backlogs in its Spill."""
     packable_bytes: int = 0
-    """The most that a compaction could pack in one of its backlogs."""
+    """The largest number of bytes that a Compaction could compress in any single backlog of this pod."""
     spill_usage: SpillUsage | None = None
     warnings: tuple[Degradation, ...] = ()
 
     def result_of(self, kind: str, uid: str) -> ResourceResult | None:
-        """Return a resource's apply result, or None if it is not in the applied configuration."""
+        """Return the pod's result of applying one resource.
+
+        Return None if the pod's configuration lacks that resource.
+        """
         return self.result_index.get((kind, uid))
 
     def peer_of(self, uid: str) -> outfeed_pb2.PeerStatus | None:
@@ -88,12 +91,15 @@ class PodView:
 
     @cached_property
     def queue_summary(self) -> QueueSummary:
-        """The indexes and totals of `queues`."""
+        """A summary of a Store pod's queues, with lookup tables by name and UID, and queue and message counts."""
         return self.known_summary or QueueSummary().extended(self.queues)
 
     @cached_property
     def queues_by_policy(self) -> Counter[tuple[str, bool, str]]:
-        """The number of queues by virtual host, whether the policy is an operator policy, and its name."""
+        """The number of a Store's queues to which each policy applies.
+
+        The key is the virtual host, whether the policy is an operator policy, and the policy's name.
+        """
         return Counter(
             (split(queue.name)[0], operator, name)
             for queue in self.queues
@@ -110,20 +116,23 @@ class PodView:
         return self._degradations.get((kind, name), [])
 
     def links_of(self, name: str) -> list[router_pb2.LinkStatus]:
-        """Return the links of the named RouterLink; none if the router has not attempted it."""
+        """Return the statuses that this Router pod reports for the named RouterLink.
+
+        The list is empty if the pod has not tried to connect that link.
+        """
         return [link for link in self.router.links if link.name == name] if self.router else []
 
     # Indexes, because a service can have thousands of children.
     @cached_property
     def result_index(self) -> ResultIndex:
-        """The index of `results`."""
+        """The pod's apply results by resource kind and UID."""
         return self.known_index or _index(self.results)
 
     @cached_property
     def _degradations(self) -> dict[tuple[str, str], list[Degradation]]:
         found: dict[tuple[str, str], list[Degradation]] = {}
-        for each in self.degradations:
-            found.setdefault((each.kind, each.name), []).append(each)
+        for degradation in self.degradations:
+            found.setdefault((degradation.kind, degradation.name), []).append(degradation)
         return found
 
     @cached_property
@@ -151,7 +160,11 @@ def build_view(
     earlier: PodView | None = None,
     known_summary: QueueSummary | None = None,
 ) -> PodView:
-    """Build the view of a pod that responded. `earlier` has the results to which its changes refer."""
+    """Build the operator's record of a service's pod from the status that the pod has returned.
+
+    `status` says for each resource whether the pod has applied it. If it lists only the changes, `earlier` has
+    the rest.
+    """
     results, index = _results(status, earlier if status.results_are_changes else None)
     return PodView(
         name,
@@ -163,7 +176,7 @@ def build_view(
         results=results,
         known_index=index,
         degradations=tuple(
-            Degradation(each.reason, each.message, each.kind, each.name) for each in status.degradations
+            Degradation(item.reason, item.message, item.kind, item.name) for item in status.degradations
         ),
         peers=tuple(peers),
         queues=tuple(queues),
@@ -179,19 +192,22 @@ def build_view(
         spill_backlogs=tuple(status.spill_backlogs),
         packable_bytes=status.packable_bytes,
         spill_usage=reported_spill_usage(status),
-        warnings=tuple(Degradation(each.reason, each.message, each.kind, each.name) for each in status.warnings),
+        warnings=tuple(Degradation(item.reason, item.message, item.kind, item.name) for item in status.warnings),
     )
 
 
 def _results(
     status: config_pb2.GetStatusResponse, earlier: PodView | None
 ) -> tuple[tuple[ResourceResult, ...], ResultIndex | None]:
-    """Return all results, and their index if it follows from the earlier one."""
+    """Return the result of applying each resource in a pod, and an index of those results.
+
+    The index is None unless it can be derived from that of the `earlier` status.
+    """
     new = tuple(map(_result, status.resources))
     if earlier is None:
         return new, None
     if outdated := set(map(_result, status.outdated_resources)):
-        return (*(each for each in earlier.results if each not in outdated), *new), None
+        return (*(result for result in earlier.results if result not in outdated), *new), None
     return earlier.results + new, earlier.result_index | _index(new)
 
 
@@ -206,6 +222,6 @@ def _result(message: config_pb2.ResourceResult) -> ResourceResult:
         message.name,
         message.uid,
         message.generation,
-        tuple(FieldViolation(each.field, each.description) for each in message.violations),
+        tuple(FieldViolation(item.field, item.description) for item in message.violations),
         tuple(message.warnings),
     )

@@ -1,4 +1,7 @@
-"""The indexes and totals of a Store's queues, to which new queues are added without visiting the others."""
+"""Lookup tables and totals for a Store's queues.
+
+New queues can be added to a summary without processing the existing queues again.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -9,18 +12,21 @@ from forebay.util.queue_depth import total_messages
 
 @dataclass(frozen=True)
 class QueueSummary:
-    """The queues of one pod. The numbers of queues leave out the Store's internal ones."""
+    """A summary of one Store pod's queues, with lookup tables by name and UID, and queue and message counts.
+
+    The queue counts leave out the queues that the Store creates for its own use.
+    """
 
     by_name: dict[str, QueueStatus] = field(default_factory=dict)
     by_uid: dict[str, QueueStatus] = field(default_factory=dict)
-    """Those of StoreQueues."""
+    """The queues that StoreQueue resources define, by the resource's UID."""
     total: int = 0
     running: int = 0
     messages: int = 0
-    """In all states, also those that wait in internal queues."""
+    """The number of messages in any state in all queues, including the internal ones."""
 
     def extended(self, queues: Sequence[QueueStatus]) -> "QueueSummary":
-        """Return the summary with further queues."""
+        """Return a new summary that also includes `queues`."""
         counted = [queue for queue in queues if not queue.internal]
         return QueueSummary(
             self.by_name | {queue.name: queue for queue in queues},

@@ -37,7 +37,7 @@ class BackupReconciler:
         self._context = context
 
     def health(self) -> dict[Key, BackupHealth]:
-        """Return the current values for the metrics."""
+        """Return the health of each ScheduledBackup, for the metrics."""
         return {key: observed.health(self._context.now()) for key, observed in self.states.items()}
 
     async def reconcile(self, key: Key, depth: Depth) -> Outcome:
@@ -67,7 +67,10 @@ class BackupReconciler:
         return Outcome.OK
 
     def _observe(self, key: Key) -> Outcome:
-        """Queue a reconcile if a run is due. A blocked resource waits for the periodic verification."""
+        """Queue a reconcile of a ScheduledBackup if its next backup is due.
+
+        Nothing is queued if the last reconcile found a problem. The periodic reconcile retries such a resource.
+        """
         observed = self.states.get(key)
         if observed and observed.issue:
             return Outcome.FAULT
@@ -118,6 +121,9 @@ class BackupReconciler:
         await ensure_client_certificate(self._context, backup, ROLE, certificate_secret(backup), principals, [target])
 
     async def _is_serving(self, target: Store | Outfeed) -> bool:
-        """Return whether a pod is ready. A Job would use up its retries while the target starts or restores."""
+        """Return whether a pod of the target is ready.
+
+        A Job would use up its retries while the target starts or restores.
+        """
         pods = await self._context.kube.list_all(POD, target.metadata.namespace, f"{UID}={target.metadata.uid}")
         return any(map(is_ready, pods))

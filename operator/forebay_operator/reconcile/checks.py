@@ -49,7 +49,10 @@ def to_issue(error: ReconcileError | ForbiddenError | InvalidError) -> ResourceI
 
 
 def to_outcome(error: ReconcileError | ForbiddenError | InvalidError | None) -> Outcome:
-    """Return the outcome of a reconcile. Re-raise an API server refusal, so that it is retried."""
+    """Convert the error of a reconcile, or None for success, to an `Outcome`.
+
+    An error from the API server is raised again, so that the reconcile is retried.
+    """
     if error is None:
         return Outcome.OK
     if isinstance(error, ReconcileError):
@@ -58,10 +61,10 @@ def to_outcome(error: ReconcileError | ForbiddenError | InvalidError | None) -> 
 
 
 def check_ours(found: Body, wanted: Body) -> None:
-    """Raise `NameTakenError` unless the existing object may be updated to the wanted one.
+    """Raise `NameTakenError` unless the existing object `found` may be updated to `wanted`.
 
-    It may if it has the same controller, or has none and carries the operator's label (it was orphaned). An object of a
-    deleted resource with the same name is about to be garbage-collected, and raises `PendingError`.
+    That is allowed if it has the same controller, or has none and carries the operator's label (it was orphaned). An
+    object of a deleted resource with the same name is about to be garbage-collected, and raises `PendingError`.
     """
     controller, ours = controller_of(found), controller_of(wanted)
     is_managed = found["metadata"].get("labels", {}).get(MANAGED_BY) == MANAGER

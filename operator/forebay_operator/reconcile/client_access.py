@@ -19,7 +19,7 @@ def check_granted(target: Service, principals: tuple[str, ...], methods: Iterabl
     """Raise `ReconcileError` if the target's `spec.access` denies a method. `subject` is the caller, e.g. `the job`."""
     caller, rules = Caller(principals, secure=True, loopback=False), rules_of(target)
     if denied := [method for method in methods if rules and not any(allows(rule, caller, method) for rule in rules)]:
-        needed = f"{{principal: {principals[0]}, methods: [{', '.join(each.partition('/')[2] for each in denied)}]}}"
+        needed = f"{{principal: {principals[0]}, methods: [{', '.join(path.partition('/')[2] for path in denied)}]}}"
         raise ReconcileError(
             "AccessDenied", f"{target.kind} {target.metadata.name} denies {subject}; add {needed} to its spec.access"
         )
@@ -33,12 +33,16 @@ async def ensure_client_certificate(
     principals: Sequence[str],
     targets: Iterable[Service],
 ) -> None:
-    """Issue or renew the certificate in the Secret `name`, with the CAs that the targets' certificates need."""
+    """Issue or renew a client certificate, and store it in the Secret `name`.
+
+    The Secret also gets the CA certificates needed to verify the `targets`, which are the services that the client
+    calls.
+    """
     namespace = owner.metadata.namespace
     authority = await context.authorities.of(namespace, Depth.RECONCILE)
     # A target's own bundle includes the CA of a certificate that the user supplied.
     served = [await context.secrets.find(namespace, ServiceNames.of(target).tls) for target in targets]
-    trusted = b"".join(dict.fromkeys(secret_bytes(each).get(AUTHORITIES, b"") for each in served if each))
+    trusted = b"".join(dict.fromkeys(secret_bytes(tls).get(AUTHORITIES, b"") for tls in served if tls))
     found = await context.secrets.find(namespace, name)
     current = certificates_in(secret_bytes(found)) if found else None
     chain, key, authorities, _ = renewed(current, authority, principals, context.now(), trusted)

@@ -30,7 +30,10 @@ class Enqueue(Protocol):
     """A function that adds a resource to the work queue."""
 
     def __call__(self, key: Key, depth: Depth = ..., delay: float | None = ...) -> None:
-        """Queue the resource."""
+        """Queue the resource `key` to be reconciled after `delay` seconds.
+
+        `depth` says how thorough the reconcile is.
+        """
 
 
 @dataclass
@@ -57,11 +60,15 @@ class ReconcileContext:
     listed_clients: ListedClients
     admitted_clients: AdmittedClients
     known: set[Key] = field(default_factory=set)
-    """Existing resources, and missing ones that others refer to. All are verified periodically."""
+    """The resources that get a periodic full reconcile.
+
+    These are the services, Spills, Compactions and ScheduledBackups that the operator has reconciled, and the missing
+    services that a child resource refers to.
+    """
     monitoring: bool = False
     """Whether the ServiceMonitor CRD is installed."""
     versions: dict[Identity, set[str]] = field(default_factory=dict)
-    """The versions that each service's pods report."""
+    """The software versions that each service's pods report."""
 
     def watches(self, namespace: str) -> bool:
         """Return whether the operator may read the resources of a namespace and write their statuses."""
@@ -102,7 +109,7 @@ def make_context(
         configurations=ConfigStore(secrets),
         authorities=AuthorityStore(secrets, namespace, now),
         statuses=StatusWriter(kube, now),
-        # With a writer of their own, so that no reconcile queues behind them.
+        # Children get a status writer of their own, so that no reconcile queues behind their writes.
         child_statuses=ChildStatuses(StatusWriter(kube, now), settings, now),
         index=ChildIndex(kube, cluster_wide=settings.watches_cluster),
         dependents=Dependents(),

@@ -7,14 +7,20 @@ from forebay_operator.queue import Key
 
 
 class Dependents:
-    """The dependencies of each resource as of its last reconcile, including missing ones."""
+    """Records which resources depend on which, so that a change can trigger the reconcile of its dependents.
+
+    Each reconcile updates the record. A dependency is recorded even if it does not exist yet.
+    """
 
     def __init__(self) -> None:
         self._needs: dict[Key, frozenset[Key]] = {}
         self._needed_by: dict[Key, set[Key]] = {}
         self._foreign: dict[Key, Key] = {}
         self._referring: dict[Key, Counter[str]] = {}
-        """For each service, the number of its children in every other namespace."""
+        """Counts the child resources that refer to a service from other namespaces.
+
+        The counts are by service and then by the child's namespace.
+        """
 
     def depend(self, dependent: Key, needs: Iterable[Key]) -> None:
         """Replace the recorded dependencies of a resource."""
@@ -31,7 +37,10 @@ class Dependents:
                 del self._needed_by[key]
 
     def refer(self, child: Key, parent: Key | None) -> None:
-        """Record that a resource refers to a service of another namespace, or with None that it no longer does."""
+        """Record that the resource `child` refers to the service `parent` in another namespace.
+
+        Pass None as `parent` if it no longer does.
+        """
         if previous := self._foreign.pop(child, None):
             counts = self._referring[previous]
             counts[child.namespace] -= 1

@@ -14,7 +14,11 @@ from forebay_operator.resources.object_storage import storage_credentials
 async def check_storage_secret(
     secrets: SecretStore, owner: Compaction | ScheduledBackup, *, needs_keys: bool = True
 ) -> list[CaSource]:
-    """Return the Secret's private CA, if it has one. Raises `ReconcileError` if the credentials are missing."""
+    """Check the Secret with the object storage credentials of a Compaction or ScheduledBackup.
+
+    Return a reference to the private CA in that Secret, if it has one. Raises `ReconcileError` if the credentials are
+    missing.
+    """
     spec = owner.spec
     if spec.object_storage is None:
         if needs_keys:

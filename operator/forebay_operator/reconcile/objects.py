@@ -1,4 +1,7 @@
-"""Applies owned objects, but only when their desired state changed or they have drifted."""
+"""Applies the Kubernetes objects that the operator creates for a resource, such as StatefulSets.
+
+An object is applied only if its desired state has changed or someone has modified it.
+"""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -22,13 +25,19 @@ class AppliedRecord:
 
     owner: Identity
     wanted: str
-    """Digest of what was sent."""
+    """A digest of the manifest that the operator last applied for this object."""
     seen: str
-    """Fingerprint of the resulting object."""
+    """A digest of the object as the API server returned it after the last apply.
+
+    If the object's digest differs later, someone has modified it.
+    """
 
 
 class OwnedObjects:
-    """Applies owned objects and caches the results."""
+    """Applies the Kubernetes objects that the operator creates for resources, such as StatefulSets.
+
+    It remembers what it applied, so that unchanged objects are not applied again.
+    """
 
     def __init__(self, kube: KubeClient) -> None:
         self._kube = kube
@@ -63,7 +72,10 @@ class OwnedObjects:
             log.info("deleted", object="/".join(identity_of(found)))
 
     def handle_event(self, body: Mapping[str, Any], *, deleted: bool) -> bool:
-        """Record a watch event, and return whether the object differs from what was applied."""
+        """Return whether a watch event shows that an object was deleted or differs from what the operator applied.
+
+        If so, the object is dropped from the cache, so that the next reconcile applies it again.
+        """
         applied = self._applied.get(identity_of(body))
         if applied is not None and not deleted and applied.seen == fingerprint(body):
             return False
@@ -76,7 +88,7 @@ class OwnedObjects:
 
     def forget_all(self, owner: Identity) -> None:
         """Drop all objects of a deleted resource from the cache."""
-        self._applied = {identity: each for identity, each in self._applied.items() if each.owner != owner}
+        self._applied = {identity: item for identity, item in self._applied.items() if item.owner != owner}
 
 
 def owner_of(body: Mapping[str, Any]) -> Identity:

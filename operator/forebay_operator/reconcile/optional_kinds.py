@@ -24,7 +24,7 @@ class OptionalKinds:
         self.watched: Sequence[Kind] = ()
         """The optional kinds to watch."""
         self.changed = asyncio.Event()
-        """Set when `watched` changes."""
+        """An event that is set when the list of optional kinds to watch changes."""
         self._context = context
 
     async def detect(self) -> None:

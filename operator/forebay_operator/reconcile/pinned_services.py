@@ -1,4 +1,7 @@
-"""Finds services that are pinned to a release which would give full access to a restricted certificate."""
+"""Finds services whose `spec.image` is too old to enforce the restrictions on a client certificate.
+
+Such a service would give full access to a certificate that is meant to have only limited access.
+"""
 
 import re
 
@@ -7,23 +10,23 @@ from forebay_operator.reconcile.context import ReconcileContext
 from forebay_operator.reconcile.secrets.listed_clients import list_services
 
 OLD_VERSION = "0.1.0"
-"""What every release before 0.3.0 reports."""
+"""The version that every release before 0.3.0 reports."""
 KNOWS_USERS = "0.3.0"
-"""The first release that tells a StoreUser's certificate from that of a client."""
+"""The first release that can tell a StoreUser's certificate from one issued for `spec.clients`."""
 CHECKS_CLIENTS = "0.5.0"
 """The first release that refuses a client which is not in its configuration."""
 
 
 async def outdated_services(context: ReconcileContext, namespace: str, needed: str) -> list[str]:
-    """Return the services with an image of their own whose pods report a version before `needed`, or none yet."""
+    """Return the services with a custom image whose pods report a version older than `needed`, or no version yet."""
     image = context.settings.image.name
     return [
-        f"{each['kind']} {name_of(each)}"
-        for each in await list_services(context.kube, namespace)
-        if (each["spec"].get("image") or image) != image
-        and min(map(_numbers, context.versions.get(identity_of(each)) or {OLD_VERSION})) < _numbers(needed)
+        f"{service['kind']} {name_of(service)}"
+        for service in await list_services(context.kube, namespace)
+        if (service["spec"].get("image") or image) != image
+        and min(map(_numbers, context.versions.get(identity_of(service)) or {OLD_VERSION})) < _numbers(needed)
     ]
 
 
 def _numbers(version: str) -> list[int]:
-    return [int(each) for each in re.findall("[0-9]+", version)]
+    return [int(digits) for digits in re.findall("[0-9]+", version)]

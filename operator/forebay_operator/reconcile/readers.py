@@ -1,7 +1,11 @@
-"""Reports the claims and subscriptions that Compactions and Shovels have left behind.
+"""Reports queues and durable subscriptions that are still reserved for a Compaction or Shovel that is gone.
 
-They are never released or deleted here: a resource may return, and a released queue would drop its messages by policy.
-A service's status records their readers, so that those of other programs are not mistaken for abandoned ones.
+In this module, a "reader" is a Compaction or Shovel, and a "source" is a queue or subscription that it reads. The
+operator only warns, and never releases or deletes a source. The reader may come back, and a released queue would start
+to drop messages according to its policies.
+
+Each service's status records which reader uses which source. Sources that other programs read have no such record, so
+they are not reported as abandoned.
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
@@ -21,34 +25,51 @@ from forebay_operator.queue import Key
 FIELD = "readers"
 KINDS = {kind.kind: kind for kind in (COMPACTION, SHOVEL)}
 LINGER = timedelta(minutes=1)
-"""A backlog that shows only this long after its reader has gone still counts as that reader's."""
+"""How long the operator remembers that a Compaction or Shovel has read a queue or subscription.
+
+If a pod reports the queue or subscription only after the reader has stopped, it can then still be attributed to that
+reader.
+"""
 
 
 class Readers:
-    """What each Compaction and Shovel reads, as of its last reconcile."""
+    """Tracks which queues and subscriptions each Compaction and Shovel consumes.
+
+    This is used to detect queues and subscriptions that have lost their consumer.
+    """
 
     def __init__(self, kube: KubeClient, now: Callable[[], datetime]) -> None:
         self._kube = kube
         self._now = now
         self._lingering: dict[tuple[Key, str], tuple[Key, datetime]] = {}
-        """By service and source, the reader that has given it up, and when."""
+        """The Compaction or Shovel that recently stopped reading a queue or subscription, and when it stopped.
+
+        The key is the service and the name of the queue or subscription.
+        """
         self._sources: dict[Key, Mapping[Key, Collection[str]]] = {}
         self._missing: dict[Key, set[Key]] = {}
-        """By service, the former readers that were found not to exist."""
+        """The Compactions and Shovels that once read from a service and no longer exist, by service."""
 
     def declare(self, reader: Key, sources: Mapping[Key, Collection[str]]) -> None:
-        """Replace the queues or subscriptions that a resource reads, by service."""
+        """Record the queues or subscriptions that the Compaction or Shovel `reader` now consumes.
+
+        `sources` lists their names by service, and replaces the earlier record.
+        """
         self._give_up(reader, sources)
         self._sources[reader] = sources
 
     def forget(self, key: Key) -> None:
-        """Remove a deleted reader or service."""
+        """Drop the records of a deleted Compaction, Shovel or service."""
         self._give_up(key, {})
         self._sources.pop(key, None)
         self._missing.pop(key, None)
 
     async def review(self, service: Body, views: Sequence[PodView]) -> tuple[Sequence[PodView], Body]:
-        """Return the views with a degradation for each abandoned backlog, and the service's status field."""
+        """Find a service's queues and subscriptions that their former Compaction or Shovel no longer consumes.
+
+        Returns two values. The first is the pod statuses `views`, with a problem added for each abandoned queue or
+        subscription. The second is the field of the service's status that lists the consuming Compactions and Shovels.
+        """
         kind = BACKLOG_KINDS.get(service["kind"])
         if kind is None:
             return views, {}
@@ -62,9 +83,7 @@ class Readers:
         abandoned = {source: reader for source, reader in unread.items() if reader in former}
         if abandoned:
             views = [with_abandoned(kind, service, view, abandoned) for view in views]
-        entries = [
-            {"source": source, "namespace": each.namespace, "name": each.name} for source, each in readers.items()
-        ]
+        entries = [{"source": source, "namespace": key.namespace, "name": key.name} for source, key in readers.items()]
         return views, {FIELD: entries[:MAX_LISTED_READERS]} if entries else {}
 
     def _give_up(self, reader: Key, kept: Mapping[Key, Collection[str]]) -> None:
@@ -73,13 +92,16 @@ class Readers:
                 self._lingering[service, source] = reader, self._now()
 
     def _recent(self, service: Key) -> dict[str, Key]:
-        """Return the readers that have just given up a source of this service, by source."""
+        """Return the Compactions and Shovels that stopped reading within `LINGER`, by queue or subscription name."""
         oldest = self._now() - LINGER
         self._lingering = {key: (reader, time) for key, (reader, time) in self._lingering.items() if time > oldest}
-        return {source: reader for (each, source), (reader, _) in self._lingering.items() if each == service}
+        return {source: reader for (owner, source), (reader, _) in self._lingering.items() if owner == service}
 
     async def _former(self, service: Key, readers: set[Key]) -> set[Key]:
-        """Return those that are deleted or read something else. The others are paused, invalid or not seen yet."""
+        """Return the Compactions and Shovels in `readers` that were deleted, or that now read something else.
+
+        Readers that are merely paused, invalid or not reconciled yet are not returned.
+        """
         changed = {reader for reader in readers if reader in self._sources}
         missing = self._missing.get(service, set()) & (readers - changed)
         for reader in readers - changed - missing:
@@ -91,15 +113,19 @@ class Readers:
 
 
 def recorded_readers(kind: BacklogKind, service: Body) -> dict[str, Key]:
-    """Return the readers in a service's status, by source."""
+    """Return the Compaction or Shovel that a service's status records for each queue or subscription."""
     entries = service.get("status", {}).get(FIELD, ())
-    return {each["source"]: Key(kind.reader, each["namespace"], each["name"]) for each in entries}
+    return {entry["source"]: Key(kind.reader, entry["namespace"], entry["name"]) for entry in entries}
 
 
 def current_readers(
     kind: BacklogKind, views: Sequence[PodView], recorded: Mapping[str, Key], declared: Mapping[str, Key]
 ) -> dict[str, Key]:
-    """Return the present or last reader of each backlog that is still held, sorted by source."""
+    """Map each queue or subscription that is kept for a Compaction or Shovel to that resource.
+
+    `recorded` is the previous mapping from the service's status, and `declared` is what the resources' specs say. An
+    entry stays until the queue is released or the subscription is deleted, even if its reader is gone.
+    """
     if not (recorded or declared):
         return {}
     held = {source: is_held for view in views for source, is_held in kind.held(view).items()}
@@ -109,7 +135,10 @@ def current_readers(
 
 
 def with_abandoned(kind: BacklogKind, service: Body, view: PodView, abandoned: Mapping[str, Key]) -> PodView:
-    """Return a view with a degradation for each of these backlogs that the pod holds."""
+    """Return a pod's status with a warning added for each queue or subscription whose reader is gone.
+
+    `abandoned` maps their names to the former readers. Only those that this pod still keeps get a warning.
+    """
     held = kind.held(view)
     found = (
         kind.abandoned(service, view, source, f"{reader.namespace}/{reader.name}")

@@ -42,13 +42,13 @@ from forebay_operator.workers import Outcome
 OBSERVE_SECONDS = 5.0
 VERIFY_SECONDS = 30.0
 RELIST_EVERY = 20
-"""Number of checks of the index after which it is listed again in any case."""
+"""Every this many periodic checks, the cache of child resources is reloaded even if it seems up to date."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class Reconciler:
-    """Reconciles all kinds."""
+    """The top-level reconciler, which passes each resource to the reconciler for its kind."""
 
     def __init__(self, context: ReconcileContext) -> None:
         self._context = context
@@ -65,11 +65,11 @@ class Reconciler:
         self.secret_polls = SecretPolls(
             context.secret_cache, lambda: [*self.stores.states, *self.stores.paused], context.put
         )
-        """Of Stores, so that a password is revoked within seconds."""
+        """The poller of the Secrets that Stores refer to. It ensures that a password is revoked within seconds."""
         context.secret_watch.listeners.append(self._secret_changed)
         self.optional_kinds = OptionalKinds(context)
         self.watches_changed = self.optional_kinds.changed
-        """Set when the watches have to restart, with other kinds or other namespaces."""
+        """An event that is set when the watches must restart because the kinds or namespaces to watch changed."""
         self.namespaces = NamespaceAccess(context.kube, context.settings.namespaces, self._access_changed)
         self._by_kind: dict[str, ServiceReconciler[Any] | SpillReconciler | CompactionReconciler | BackupReconciler] = {
             OUTFEED.kind: self.outfeeds,
@@ -84,7 +84,11 @@ class Reconciler:
         }
 
     async def reconcile(self, key: Key, depth: Depth) -> Outcome:
-        """Reconcile one resource, or forget it if its namespace denies access."""
+        """Reconcile one resource.
+
+        If the operator has lost access to its namespace, drop the resource's cached state instead. For a Store, also
+        update the statuses of its children in other namespaces.
+        """
         if key.namespace not in self.namespaces.denied:
             try:
                 return await self._by_kind[key.kind].reconcile(key, depth)
@@ -138,7 +142,10 @@ class Reconciler:
             await self.repair_index(everything=number % RELIST_EVERY == 0)
 
     async def repair_index(self, *, everything: bool = False) -> None:
-        """Queue the resources that a missed change affects. See `ChildIndex.repair`."""
+        """Look for changes that the watches have missed, and queue the affected resources to be reconciled.
+
+        With `everything`, all cached kinds are listed again, and not only those that may be stale.
+        """
         await self._context.index.repair(self._queue_affected, everything=everything)
 
     async def observe(self) -> None:
@@ -150,14 +157,14 @@ class Reconciler:
                     self._context.put(key, Depth.OBSERVE)
 
     async def verify(self) -> None:
-        """Periodically queue a full verification of every known resource."""
+        """Periodically queue every known resource for the most thorough kind of reconcile, `Depth.VERIFY`."""
         while True:
             await self.optional_kinds.detect()
             await asyncio.sleep(VERIFY_SECONDS)
             self.queue_verifications()
 
     def queue_verifications(self) -> None:
-        """Queue a verification of every known resource."""
+        """Queue every known resource for the most thorough kind of reconcile, `Depth.VERIFY`."""
         for key in self._context.known:
             self._context.put(key, Depth.VERIFY)
 

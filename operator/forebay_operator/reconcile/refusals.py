@@ -1,4 +1,7 @@
-"""Finds out what only Events say: why the API server refuses a pod, or why a node cannot create its containers."""
+"""Reads Kubernetes Events to find out why a pod is missing or stuck.
+
+Only Events say why the API server refused a pod, or why a node cannot create its containers.
+"""
 
 from collections.abc import Sequence
 
@@ -11,20 +14,27 @@ from forebay_operator.kube import KubeClient
 from forebay_operator.kube.kinds import EVENT
 
 REFUSALS = ("is forbidden", "is invalid", "denied")
-"""Words of quotas, validation and admission. Other failures, such as a claim that is still terminating, pass."""
+"""Phrases in an Event that mean a refusal by a quota, validation or admission.
+
+Other failures, such as a claim that is still terminating, resolve by themselves.
+"""
 DELAYS = ("FailedMount", "FailedAttachVolume", "FailedMapVolume", "FailedCreatePodSandBox", "NetworkNotReady")
 LASTING_COUNT = 5
-"""A delay that the node has reported this often is unlikely to pass by itself."""
+"""Number of times that a node must fail to create a pod's containers before the operator reports a failure."""
 MAX_CAUSE_LENGTH = 750
 
 
 async def pod_refusal(kube: KubeClient, owner: Body, pods: Sequence[Body]) -> ResourceIssue | None:
-    """Return the latest refusal of a pod or claim of `owner`, unless it has created one since."""
+    """Return the latest reason why the API server refused to create a pod or volume claim for `owner`.
+
+    The reason comes from Kubernetes Events. Return None if there was no refusal, or if a pod or claim was created after
+    it.
+    """
     events = await _events_of(kube, owner)
-    failures = (each for each in events if each.get("reason") == "FailedCreate")
+    failures = (event for event in events if event.get("reason") == "FailedCreate")
     latest = max(failures, key=_time, default=None)
     created = [pod["metadata"].get("creationTimestamp", "") for pod in pods]
-    created += [_time(each) for each in events if each.get("reason") == "SuccessfulCreate"]
+    created += [_time(event) for event in events if event.get("reason") == "SuccessfulCreate"]
     if latest is None or _time(latest) < max(created, default=""):
         return None
     if not any(words in latest.get("message", "") for words in REFUSALS):
@@ -36,14 +46,14 @@ async def pod_refusal(kube: KubeClient, owner: Body, pods: Sequence[Body]) -> Re
 async def pod_delay(kube: KubeClient, pods: Sequence[Body], min_count: int = 1) -> str:
     """Return the latest reason why a node cannot create the containers of a pod; empty if it has reported none."""
     for pod in filter(is_being_created, pods):
-        events = (each for each in await _events_of(kube, pod) if each.get("reason") in DELAYS)
-        if latest := max((each for each in events if (each.get("count") or 1) >= min_count), key=_time, default=None):
+        events = (event for event in await _events_of(kube, pod) if event.get("reason") in DELAYS)
+        if latest := max((item for item in events if (item.get("count") or 1) >= min_count), key=_time, default=None):
             return f"Pod {name_of(pod)} cannot start yet: {truncate(latest.get('message', ''), MAX_CAUSE_LENGTH)}"
     return ""
 
 
 async def lasting_delay(kube: KubeClient, pods: Sequence[Body]) -> ResourceIssue | None:
-    """Like `pod_delay`, for a run, which is Degraded by it."""
+    """Return a problem report if a node has repeatedly failed to create the containers of one of `pods`, or None."""
     delay = await pod_delay(kube, pods, LASTING_COUNT)
     return ResourceIssue("ContainerNotCreated", delay) if delay else None
 

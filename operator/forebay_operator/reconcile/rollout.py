@@ -17,9 +17,11 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 async def with_needed_mirrors(store: Body, workload: Workload, clients: Sequence[PodClient], stored: Manifests) -> Body:
-    """Return the Store with its previous mirror count until the pods that will remain are in sync.
+    """Return the Store's manifest, with a reduction of `spec.mirrors` undone while it is not yet safe.
 
-    The configuration waits together with the StatefulSet: a primary stops replicating to pods beyond `spec.mirrors`.
+    It is safe once the pods that will remain are in sync with the primary. Both the StatefulSet and the pods'
+    configuration must keep the old count until then, because a primary stops replicating to pods beyond `spec.mirrors`.
+    A reduction to 0 is not delayed.
     """
     wanted = store["spec"].get("mirrors", 0)
     if not 0 < wanted < workload.replicas - 1:
@@ -31,9 +33,10 @@ async def with_needed_mirrors(store: Body, workload: Workload, clients: Sequence
 
 
 async def clear_rolling_update(context: ReconcileContext, found: Body | None, objects: Sequence[Body]) -> None:
-    """Prepare a StatefulSet for OnDelete, which the API server rejects beside `rollingUpdate` settings.
+    """Remove the `rollingUpdate` settings from a StatefulSet whose update strategy changes to OnDelete.
 
-    Server-side apply would keep those, since the operator does not own them.
+    The API server rejects those settings together with OnDelete. Server-side apply would not remove them, because the
+    operator is not their field manager.
     """
     if found is None or "rollingUpdate" not in found["spec"].get("updateStrategy", {}):
         return
@@ -46,7 +49,10 @@ async def clear_rolling_update(context: ReconcileContext, found: Body | None, ob
 
 
 async def delete_pods(context: ReconcileContext, step: RolloutStep) -> None:
-    """Delete the pods of a step. Raises `ConflictError` if one was replaced in the meantime."""
+    """Delete the outdated pods that a rollout step lists.
+
+    Raises `ConflictError` if a pod was replaced in the meantime.
+    """
     for pod in step.delete:
         await context.kube.delete(pod, "Background")
         log.info("deleted", object="/".join(identity_of(pod)), step=step.message)

@@ -21,7 +21,10 @@ class SecretStore:
         return await self._kube.find(SECRET, namespace, name)
 
     async def version_of(self, namespace: str, name: str, *, cached: bool = False) -> str:
-        """Return a Secret's resourceVersion; empty if it does not exist. See `KubeClient.version_of`."""
+        """Return a Secret's resourceVersion, or an empty string if the Secret does not exist.
+
+        With `cached`, the API server may answer from its watch cache.
+        """
         return await self._kube.version_of(SECRET, namespace, name, cached=cached)
 
     async def put(self, body: Body, found: Body | None) -> Body:
@@ -44,9 +47,10 @@ class SecretStore:
         return await self._kube.apply({**body, "metadata": metadata})
 
     async def amend(self, body: Body, found: Body, removed: Iterable[str]) -> str:
-        """Add the values of `body` to a Secret and remove others, without transferring the rest.
+        """Patch a Secret: add the keys in `body`, and delete the keys in `removed`. Unchanged keys are not sent.
 
-        `found` needs only the metadata. Returns the new resourceVersion, and raises the same errors as `put`.
+        `found` is the existing Secret, and only its metadata is needed. Returns the new resourceVersion, and raises the
+        same errors as `put`.
         """
         check_ours(found, body)
         metadata = body["metadata"] | {"resourceVersion": resource_version(found)}

@@ -77,25 +77,25 @@ class ObjectBuilder(Protocol[S_contra]):
 
 @dataclass(frozen=True)
 class ChildKind:
-    """A kind of resource that belongs to a service."""
+    """Describes a kind of resource that is part of a service's configuration, such as a Store's StoreQueue."""
 
     kind: Kind
     status: Callable[[Body, Sequence[PodView], datetime, ResourceIssue | None], Body]
-    """Computes a child's status from the service's pods, the time and any issue."""
+    """The function that computes a child's status from the child, the service's pod views, the time and any issue."""
 
 
 @dataclass(frozen=True)
 class Rollout:
-    """The hooks of a kind whose pods the operator replaces and removes itself."""
+    """The hooks for a service kind whose pods the operator, not the StatefulSet controller, replaces and removes."""
 
     admit: Callable[[Body, Workload, Sequence[PodClient], Manifests], Awaitable[Body]]
-    """Returns the service with only those spec changes that are safe to apply now."""
+    """A function that returns a service's manifest without the spec changes that are not safe to apply yet."""
     step: Callable[[Body, Workload, Sequence[PodView], datetime], RolloutStep | None]
-    """Returns the next step in replacing outdated pods, or None."""
+    """The function that decides the next step in replacing outdated pods. It returns None if there is nothing to do."""
 
 
 def no_leftovers(_: object) -> list[tuple[Kind, str]]:
-    """Return no objects."""
+    """Return an empty list of obsolete objects to delete. This is the default for `ServiceKind.leftovers`."""
     return []
 
 
@@ -107,17 +107,27 @@ class ServiceKind(Generic[S]):
     model: type[S]
     objects: ObjectBuilder[S]
     status: Callable[[Body, Workload, Sequence[PodView], int, datetime, ResourceIssue | None], Body]
-    """Computes a service's status; see `service_status` for the arguments."""
+    """The function that computes the new status of a service of this kind.
+
+    It receives the resource, its StatefulSet and pods, the pods' reports, the configuration revision, the time, and any
+    blocking problem.
+    """
     has_secrets: bool = True
     """Whether the service or its children can refer to Secrets."""
     children: tuple[ChildKind, ...] = ()
-    """The kinds that are reconciled together with the service."""
+    """The kinds of child resources, which are reconciled together with the service."""
     leftovers: Callable[[S], list[tuple[Kind, str]]] = no_leftovers
-    """Returns the kinds and names of objects that only an earlier spec required."""
+    """The function that returns the kinds and names of objects to delete because only an earlier spec needed them."""
     rollout: Rollout | None = None
-    """None if the StatefulSet controller replaces and removes the pods."""
+    """The functions with which the operator replaces this kind's outdated pods itself.
+
+    It is None if rollouts are left to the StatefulSet controller.
+    """
     connect: Callable[[ReconcileContext, S, SecretValues], Awaitable[Sequence[Body]]] | None = None
-    """Checks and prepares access to the services that this one calls, and returns them for its configuration."""
+    """An optional function for a kind that calls other services, as a Shovel does.
+
+    It sets up access to those services and returns their manifests.
+    """
 
 
 OUTFEEDS = ServiceKind(

@@ -24,9 +24,9 @@ WRITE_TIME_RETENTION = timedelta(minutes=1)
 log = structlog.stdlib.get_logger(__name__)
 
 MAX_EVENTS = 25
-"""Burst size per resource; the same as in Kubernetes' own clients."""
+"""Maximum burst of Events per resource, the same as in Kubernetes' own clients."""
 REFILL = timedelta(minutes=5)
-"""Interval at which one more Event is allowed."""
+"""Interval at which a resource's Event budget regains one Event."""
 
 
 class StatusWriter:
@@ -36,7 +36,7 @@ class StatusWriter:
         self._kube = kube
         self._now = now
         self._written: dict[str, datetime] = {}
-        """Time of the last write by UID, oldest first."""
+        """The time of each resource's last status write, by UID, oldest first."""
         self._budget = EventBudget(now)
         self._slots = asyncio.Semaphore(MAX_CONCURRENT_WRITES)
 
@@ -46,7 +46,7 @@ class StatusWriter:
         rest = iter(statuses)
         # Computing thousands at once would block the event loop.
         while some := list(islice(rest, BATCH)):
-            results = await asyncio.gather(*(self.write(*each) for each in some), return_exceptions=True)
+            results = await asyncio.gather(*(self.write(*pair) for pair in some), return_exceptions=True)
             failures += [result for result in results if result is not None]
         if failures:
             raise failures[0]
@@ -74,7 +74,7 @@ class StatusWriter:
             if written is None:
                 return
             self._remember(uid)
-            # A watch event may have brought this write already, or a later one.
+            # A watch event may already have updated `resource` with this write or a later one.
             if resource["metadata"]["resourceVersion"] == version:
                 resource["metadata"]["resourceVersion"] = written
                 resource["status"] = status
@@ -83,7 +83,11 @@ class StatusWriter:
                     await self._post(resource, event)
 
     async def _send(self, resource: Body, version: str, patch: Body) -> str | None:
-        """Send the patch and return the new resourceVersion. After a conflict, the next reconcile writes the status."""
+        """Patch a resource's status, and return its new resourceVersion.
+
+        Return None if the resource was deleted or modified in the meantime. The next reconcile then writes the status
+        of a modified resource.
+        """
         metadata = resource["metadata"]
         body = {"metadata": {"resourceVersion": version}, "status": patch}
         target = kind_of(resource), metadata["namespace"], metadata["name"]
@@ -146,7 +150,10 @@ class EventBudget:
     def __init__(self, now: Callable[[], datetime]) -> None:
         self._now = now
         self._full: dict[str, datetime] = {}
-        """The time at which each bucket is full again, by UID. Full buckets are dropped."""
+        """The time at which each resource's token bucket for Events will be full again, by the resource's UID.
+
+        Entries for full buckets are removed.
+        """
 
     def take(self, uid: str) -> bool:
         """Consume a token for a resource, and return whether one was available."""

@@ -1,8 +1,9 @@
-"""Tells a new Store or Outfeed about volumes that a deleted one has left behind, as happens after a rename.
+"""Warns on a new Store or Outfeed about volumes that a deleted one has left behind, e.g. after a rename.
 
-The operator may get a claim by its name, but may not list claims, and an upgrade must need no new right. It therefore
-records the first claim of each service as an owner of one empty Secret per namespace. Kubernetes removes the entry of a
-deleted claim, and the Secret with the last one.
+The operator may read a PersistentVolumeClaim by name, but may not list claims, and an upgrade must not require new
+permissions. It therefore keeps its own list of claim names in each namespace, as the owner references of an empty
+Secret. The list has the claim of each service's first pod. Kubernetes removes the reference when a claim is deleted,
+and deletes the Secret when no claim is left.
 """
 
 from collections.abc import Iterable, Sequence
@@ -21,16 +22,20 @@ RECORD = "forebay-volumes"
 RECORD_TYPE = "forebay.dev/volumes"
 NEW_FOR = timedelta(days=1)
 MAX_REPORTED = 3
-"""Each one costs two requests in every reconcile of a new service."""
+"""Maximum number of unused volumes to report. Each costs two requests in every reconcile of a new service."""
 
 
 def is_new(service: Body, now: datetime) -> bool:
-    """Return whether a service is recent enough to be told about unused volumes."""
+    """Return whether a service was created less than `NEW_FOR` ago. Only such services warn about unused volumes."""
     return now - datetime.fromisoformat(service["metadata"]["creationTimestamp"]) < NEW_FOR
 
 
 async def record_volume(context: ReconcileContext, key: Key) -> bool:
-    """Record a service's first claim, and return whether that is done. Raises `KubeError`."""
+    """Remember the volume claim of a service's first pod, so that it can be found after the service is deleted.
+
+    The claim is added to the owner references of the namespace's `RECORD` Secret. Return False if the claim does not
+    exist. Raises `KubeError`.
+    """
     volume = await context.kube.find(VOLUME_CLAIM, key.namespace, _first_claim(key))
     if volume is None:
         return False
@@ -47,15 +52,15 @@ async def record_volume(context: ReconcileContext, key: Key) -> bool:
 
 
 async def unused_volumes(context: ReconcileContext, kind: Kind, key: Key, running: Iterable[Key]) -> list[str]:
-    """Return the first few recorded claims of this kind whose service no longer exists. Raises `KubeError`.
+    """Return the names of up to `MAX_REPORTED` volume claims that deleted services of this kind have left behind.
 
-    The claims of the `running` services cost no request.
+    `running` are services that are known to exist, so their claims need no check. Raises `KubeError`.
     """
     names = ServiceNames(*key)
     record = await context.kube.find(SECRET, key.namespace, RECORD)
     unused = []
-    recorded = {each["name"] for each in _owners(record) if each["name"].endswith(f"-{names.role}-0")}
-    used = {_first_claim(each) for each in running if each.namespace == key.namespace}
+    recorded = {owner["name"] for owner in _owners(record) if owner["name"].endswith(f"-{names.role}-0")}
+    used = {_first_claim(other) for other in running if other.namespace == key.namespace}
     for name in sorted(recorded - used):
         volume = await context.kube.find(VOLUME_CLAIM, key.namespace, name)
         # The StatefulSet controller copies its selector to the claims.
@@ -68,7 +73,10 @@ async def unused_volumes(context: ReconcileContext, kind: Kind, key: Key, runnin
 
 
 def with_unused_volumes(service: Body, status: Body, volumes: Sequence[str], now: datetime) -> Body:
-    """Return a status with the condition UnusedVolume. The service itself is healthy, so it is not Degraded."""
+    """Add the UnusedVolume condition to a new service's status if deleted services have left `volumes` behind.
+
+    The Degraded condition is not used for this, because the service itself is healthy.
+    """
     if not (volumes and is_new(service, now)):
         return status
     kind = service["kind"]

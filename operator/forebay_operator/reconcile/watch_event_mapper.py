@@ -1,4 +1,4 @@
-"""Maps watch events to the resources that must be reconciled."""
+"""Determines which Forebay resources must be reconciled after a Kubernetes watch event."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -15,14 +15,17 @@ from forebay_operator.resources.labels import INSTANCE, NAME
 
 WatchedObject = Mapping[str, Any]
 OWNERS = SERVER_OWNERS | JOB_OWNERS
-"""The owner's kind, by an object's label `app.kubernetes.io/name`."""
+"""Maps the `app.kubernetes.io/name` label of an operator-created object to the kind of resource that owns it."""
 STATUS_KINDS = {STATEFUL_SET.kind, POD.kind, JOB.kind, SPARK_APPLICATION.kind}
 """Owned kinds whose status changes affect the status of their owner."""
 PARENTS = {
     **{name: (kind.parent_field, kind.parent) for name, kind in CHILD_KINDS.items()},
     **{name: ("spillRef", SPILL.kind) for name, kind in SERVICE_KINDS.items() if kind.uses_spill},
 }
-"""For each kind, the spec field that names its parent or Spill, and the kind that it names."""
+"""Describes the reference from each kind of resource to its parent service or its Spill.
+
+The value is the name of the spec field and the kind that it refers to, such as `("storeRef", "Store")`.
+"""
 
 
 class WatchEventMapper:
@@ -35,7 +38,7 @@ class WatchEventMapper:
         self._parents: dict[Key, Key] = {}
 
     def take(self, kind: Kind, body: WatchedObject, *, deleted: bool) -> set[Key]:
-        """Return the resources to reconcile after an object was added, changed or deleted."""
+        """Handle a Kubernetes watch event, and return the Forebay resources that must be reconciled because of it."""
         if kind in RESOURCES:
             key = Key(*identity_of(body))
             foreign = (parent for parent in parent_keys(body) if parent.namespace != key.namespace)
@@ -45,11 +48,17 @@ class WatchEventMapper:
         return set(owner_keys(body)) if changed or kind.kind in STATUS_KINDS else set()
 
     def forget(self, namespace: str) -> None:
-        """Treat every resource of a namespace as new the next time that a watch shows it."""
-        self._seen = {each: seen for each, seen in self._seen.items() if Key(*each).namespace != namespace}
+        """Forget the recorded state of a namespace's resources.
+
+        The next watch event for each of them then counts as a change.
+        """
+        self._seen = {key: seen for key, seen in self._seen.items() if Key(*key).namespace != namespace}
 
     def _is_new(self, body: WatchedObject, deleted: bool) -> bool:
-        """Return whether more than the status changed; the operator writes the status itself."""
+        """Return whether a watch event shows a new, deleted or edited resource.
+
+        Changes to the status alone are ignored, because the operator writes the status itself.
+        """
         before = self._seen.get(identity_of(body))
         now = fingerprint(trimmed(body))
         self._seen[identity_of(body)] = now
@@ -58,18 +67,25 @@ class WatchEventMapper:
         return deleted or before != now
 
     def _affected(self, body: WatchedObject, deleted: bool) -> set[Key]:
-        """Return the resource unless it is a child, its present and previous parent, and its dependents."""
+        """Return the resources to reconcile after a resource has changed.
+
+        These are the service that it refers to, the one that it referred to before, and the resources that depend on
+        it. The resource itself is included too, unless it is reconciled as part of a service, as a queue is.
+        """
         key = Key(*identity_of(body))
         own = key if key.kind not in CHILD_KINDS else None
         previous = self._parents.pop(key, None)
         parent = next(parent_keys(body), None)
         if parent and not deleted:
             self._parents[key] = parent
-        return {each for each in (own, previous, parent) if each} | self._dependents.of(key)
+        return {item for item in (own, previous, parent) if item} | self._dependents.of(key)
 
 
 def parent_keys(body: WatchedObject) -> Iterator[Key]:
-    """Yield the parent service or the Spill that a resource refers to."""
+    """Yield the key of the resource that `body` refers to as its parent.
+
+    For a child resource, such as a StoreQueue, that is its service. For a service, it is its Spill.
+    """
     if (kind := body["kind"]) in PARENTS:
         field, parent = PARENTS[kind]
         if name := referenced_name(body, field):
@@ -77,7 +93,7 @@ def parent_keys(body: WatchedObject) -> Iterator[Key]:
 
 
 def owner_keys(body: WatchedObject) -> Iterator[Key]:
-    """Yield the resource that owns an object, according to its labels."""
+    """Yield the key of the Forebay resource for which the operator created an object, as given by its labels."""
     labels = body["metadata"].get("labels") or {}
     if (kind := OWNERS.get(labels.get(NAME, ""))) and (name := labels.get(INSTANCE)):
         yield Key(kind, body["metadata"]["namespace"], name)

@@ -34,7 +34,11 @@ async def read_workload(context: ReconcileContext, owner: Resource, role: str, n
 
 
 def is_adopted(pod: Body, owner: Resource, stateful_set: Body | None) -> bool:
-    """Return whether `owner` has inherited a pod that only the operator can replace, from a deleted resource."""
+    """Return whether a pod belongs to `owner` because `owner` controls the pod's StatefulSet.
+
+    This finds the pods that a recreated resource has inherited from a deleted one with the same name. It applies only
+    to StatefulSets with the OnDelete update strategy.
+    """
     return bool(
         stateful_set
         and Workload(stateful_set).is_on_delete
@@ -44,7 +48,11 @@ def is_adopted(pod: Body, owner: Resource, stateful_set: Body | None) -> bool:
 
 
 def is_member(pod: Body, owner: Resource, name: str) -> bool:
-    """Return whether a pod belongs to the StatefulSet, and not to a copy or a deleted resource of the same name."""
+    """Return whether a pod belongs to the StatefulSet `name` of the resource `owner`.
+
+    The name and UID are both checked. This rules out a copied pod, and a pod left by a deleted resource of the same
+    name.
+    """
     stateful_set, _, ordinal = name_of(pod).rpartition("-")
     uid = pod["metadata"]["labels"].get(UID, owner.metadata.uid)
     return stateful_set == name and ordinal.isdecimal() and bool(uid == owner.metadata.uid)
@@ -53,11 +61,14 @@ def is_member(pod: Body, owner: Resource, name: str) -> bool:
 def template_annotations(objects: Sequence[Body]) -> Mapping[str, str]:
     """Return the pod template annotations of the StatefulSet among `objects`."""
     templates = [body["spec"]["template"] for body in objects if kind_of(body) is STATEFUL_SET]
-    return {name: text for each in templates for name, text in each["metadata"].get("annotations", {}).items()}
+    return {name: text for pod in templates for name, text in pod["metadata"].get("annotations", {}).items()}
 
 
 async def ensure_all(context: ReconcileContext, bodies: Sequence[Body], depth: Depth) -> list[ResourceIssue]:
-    """Apply the objects of a resource in order, and return warnings about its volumes. Raises `ReconcileError`."""
+    """Apply the Kubernetes objects that the operator built for a resource, in the given order.
+
+    Return warnings about its volume claims. Raises `ReconcileError`.
+    """
     warnings = []
     for body in bodies:
         if kind_of(body) is STATEFUL_SET:
@@ -70,7 +81,7 @@ async def ensure_all(context: ReconcileContext, bodies: Sequence[Body], depth: D
 
 
 async def ensure_service(context: ReconcileContext, body: Body, depth: Depth) -> None:
-    """Apply a Service. Its load balancer's class can change only together with its type; the cluster IP stays."""
+    """Apply a Service. To change its load balancer class, switch it to ClusterIP first; the cluster IP is kept."""
     try:
         await context.objects.ensure(body, depth)
     except InvalidError as error:

@@ -42,7 +42,10 @@ def announcer_objects(announcer: Announcer, spill_hash: str, settings: Settings,
 
 
 def tracker_listeners(announcer: Announcer) -> Iterator[Listener]:
-    """Yield the listeners for BitTorrent clients, which are open to any address."""
+    """Yield the HTTP and UDP ports on which an Announcer serves BitTorrent clients.
+
+    By default, these ports accept connections from any address.
+    """
     configured = announcer.spec.listeners
     audience = external_audience(announcer.spec.external_service)
     if configured.http.enabled:
@@ -54,10 +57,13 @@ def tracker_listeners(announcer: Announcer) -> Iterator[Listener]:
 def announce_service(announcer: Announcer, frontends: Sequence[Listener]) -> Body:
     """Build the Service for BitTorrent clients."""
     names = ServiceNames.of(announcer)
-    ports = [listener_port(each) for each in frontends]
+    ports = [listener_port(listener) for listener in frontends]
     return external_service(announcer, names.role, names.announce, ports, announcer.spec.external_service)
 
 
 def announcer_leftovers(announcer: Announcer) -> list[tuple[Kind, str]]:
-    """Return the announce Service for deletion if both tracker listeners are disabled."""
+    """Return the kinds and names of the objects that an Announcer no longer needs, and that should be deleted.
+
+    That is the Service for BitTorrent clients, if both tracker listeners are disabled.
+    """
     return [] if any(tracker_listeners(announcer)) else [(SERVICE, ServiceNames.of(announcer).announce)]

@@ -1,4 +1,7 @@
-"""Decides whom a port admits when the chart values narrow the NetworkPolicies."""
+"""Decides which sources a NetworkPolicy allows to reach a port.
+
+The Helm chart's values can restrict the sources for client ports and for metrics ports.
+"""
 
 from collections.abc import Sequence
 from enum import Enum, auto
@@ -9,23 +12,30 @@ from forebay_operator.resources.labels import MANAGED_LABELS, PART_OF
 from forebay_operator.settings import Settings
 
 FOREBAY_PODS = {"podSelector": {"matchLabels": {PART_OF: MANAGED_LABELS[PART_OF]}}}
-"""The pods of the operator's resources and of the kubectl plugin."""
+"""The NetworkPolicy peer that selects the pods of the operator's resources and of the kubectl plugin."""
 
 
 class Audience(Enum):
-    """Who a port is for."""
+    """The kind of caller that a port is meant for, which decides how its NetworkPolicy rule can be restricted."""
 
     FOREBAY = auto()
-    """Forebay's own pods, so there is nothing to narrow."""
+    """A port that only Forebay's own pods may reach. The operator's NetworkPolicy settings do not affect it."""
     CLIENTS = auto()
     """Clients in the cluster."""
     EXTERNAL = auto()
-    """Clients behind a load balancer or a node port, whose addresses no selector matches."""
+    """A port for clients outside the cluster, which come through a load balancer or a node port.
+
+    Pod and namespace selectors in a NetworkPolicy cannot match such clients.
+    """
     METRICS = auto()
 
 
 def admitted_peers(owner: Resource, audience: Audience, default: Sequence[Body], settings: Settings) -> list[Body]:
-    """Return the peers that may reach a port of a resource: `default`, unless the settings narrow its audience."""
+    """Return the NetworkPolicy peers that may reach a port.
+
+    The result is `default`, unless the operator's settings restrict ports for that `audience`, such as clients or
+    metrics scrapers.
+    """
     policy = settings.network_policy
     chosen = {Audience.CLIENTS: policy.clients, Audience.METRICS: policy.metrics}.get(audience)
     if chosen is None:
@@ -35,7 +45,11 @@ def admitted_peers(owner: Resource, audience: Audience, default: Sequence[Body],
 
 
 def _team_pods(owner: Resource) -> list[Body]:
-    """Select Forebay's pods in the namespaces that share a Store. Elsewhere, any pod could claim their label."""
+    """Return the NetworkPolicy peers for Forebay's pods in the namespaces that a Store's `spec.grants` lists.
+
+    The pods are recognized by a label. Other namespaces are excluded, because anyone could put that label on a pod
+    there.
+    """
     if not isinstance(owner, Store) or not owner.spec.grants:
         return []
     names = sorted({grant.namespace for grant in owner.spec.grants})

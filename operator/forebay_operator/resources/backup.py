@@ -25,7 +25,7 @@ ROLE = "backup"
 CLIENT_TLS = "/etc/forebay/client-tls"
 BASE_MEMORY = 256 * MEBIBYTE
 REFUSED = 2
-"""The exit status of a backup that no retry can help."""
+"""The exit status with which a backup reports a failure that a retry cannot fix."""
 
 
 def certificate_secret(backup: ScheduledBackup) -> str:

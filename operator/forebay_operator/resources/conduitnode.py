@@ -50,16 +50,21 @@ LIVE_FIELDS: dict[str, Any] = {
     "service": True,
     "external_service": True,
 }
-"""Spec fields that pods apply without a restart, or that do not concern them."""
+"""The spec fields of a ConduitNode that are left out of the digest whose change restarts its pods.
+
+The pods either apply these fields while they run, or do not use them. Some, such as `image`, still restart the pods
+because they change the pod template.
+"""
 POD_NAME = "statefulset.kubernetes.io/pod-name"
 """The label that identifies one pod of a StatefulSet."""
 
 
 def conduitnode_objects(node: ConduitNode, spill_hash: str, settings: Settings, *, monitoring: bool) -> list[Body]:
-    """Return all objects of a ConduitNode except Secrets, in the order to apply them.
+    """Return all objects of a ConduitNode except Secrets, in the order in which to apply them.
 
-    `spill_hash` is its Spill's `server_digest`, or empty; `monitoring` is whether the ServiceMonitor CRD is installed.
-    Pods have no volume; peers recognize a restarted pod by its stable name.
+    `spill_hash` identifies the Redis server of the node's Spill, or is empty if it has none. `monitoring` is whether
+    the ServiceMonitor CRD is installed. The pods have no persistent volume. Other nodes recognize a restarted pod by
+    its stable name.
     """
     outside, memory = list(peer_listeners(node)), node.spec.memory
     # Request the full limit: a pod that exceeds its request is evicted first under memory pressure.
@@ -86,7 +91,10 @@ def restart_fields(node: ConduitNode) -> Body:
 
 
 def peer_listeners(node: ConduitNode) -> Iterator[Listener]:
-    """Yield the listeners for peers, which are open to any address."""
+    """Yield the UDP and TCP ports on which a ConduitNode accepts its peers.
+
+    By default, these ports accept connections from any address.
+    """
     configured = node.spec.listeners
     audience = external_audience(node.spec.external_service)
     yield Listener("udp", configured.udp.port, protocol=UDP, outside=True, audience=audience)
@@ -95,9 +103,10 @@ def peer_listeners(node: ConduitNode) -> Iterator[Listener]:
 
 
 def multicast_listeners(node: ConduitNode) -> Iterator[Listener]:
-    """Yield the multicast listener, if any.
+    """Yield the ConduitNode's multicast listener, if it has one and does not use the host network.
 
-    Host-network pods do not claim its port, because several programs on one host may join the group.
+    On the host network, declaring the port would reserve it for one pod, although several programs on a host may join
+    the same multicast group.
     """
     multicast = node.spec.listeners.multicast
     if multicast and not node.spec.host_network:
@@ -110,9 +119,12 @@ def peer_service_count(node: ConduitNode) -> int:
 
 
 def peer_service(node: ConduitNode, pod: int, outside: Sequence[Listener]) -> Body:
-    """Build the external Service for one pod. A peer's session is with one specific node."""
+    """Build the external Kubernetes Service for one pod of a ConduitNode.
+
+    Each pod needs its own Service, because a remote peer's session is tied to one pod.
+    """
     names = ServiceNames.of(node)
-    ports = [listener_port(each) for each in outside]
+    ports = [listener_port(listener) for listener in outside]
     body = external_service(node, names.role, names.conduit(pod), ports, node.spec.external_service)
     body["spec"]["selector"][POD_NAME] = f"{names.main}-{pod}"
     return body

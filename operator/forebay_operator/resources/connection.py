@@ -14,12 +14,16 @@ from forebay_operator.resources.secrets import secret
 
 PASSWORD = "FOREBAY_PASSWORD"  # noqa: S105 the name of a key
 DEFAULT_VIRTUAL_HOST = "FOREBAY_DEFAULT_VIRTUAL_HOST"
-"""Every Secret of a Store has it, so that with `envFrom` the last one decides, as it does for the address."""
+"""The key under which a connection Secret names the client's default virtual host.
+
+Every connection Secret of a Store has this key. If a pod loads several Secrets with `envFrom`, the address and the
+virtual host then both come from the last one.
+"""
 MAX_LABEL_LENGTH = 63
 
 
 def client_secret(service: Service, client: str, certificates: Certificates) -> Body:
-    """Build the Secret of a name in `spec.clients`."""
+    """Build the connection Secret for a client listed in `spec.clients`."""
     names, data = ServiceNames.of(service), _endpoint(service, certificates.authorities) | _identity(certificates)
     if isinstance(service, Store):
         data |= _encoded({DEFAULT_VIRTUAL_HOST: DEFAULT_HOST})
@@ -36,12 +40,15 @@ def user_secret_name(user: str) -> str:
 def user_secret(
     store: Store, user: StoreUser, password: str, trusted: bytes, certificates: Certificates | None
 ) -> Body:
-    """Build a StoreUser's Secret, in its own namespace. `password` is empty if it is unknown."""
+    """Build the Secret with the address and credentials with which an application logs in as a StoreUser.
+
+    It is placed in the user's namespace. `password` is empty if the operator does not know the password.
+    """
     texts = {"FOREBAY_USERNAME": user.username} | (
         {PASSWORD: password} | _uris(store, user, password) if password else {}
     )
-    hosts = {each.virtual_host for each in user.spec.permissions}
-    # With several, it is not certain what a plain name means.
+    hosts = {permission.virtual_host for permission in user.spec.permissions}
+    # With several virtual hosts, it is unclear which one an unqualified name means.
     texts[DEFAULT_VIRTUAL_HOST] = hosts.pop() if len(hosts) == 1 else DEFAULT_HOST
     data = _endpoint(store, trusted) | _encoded(texts) | (_identity(certificates) if certificates else {})
     body = secret(user, "storeuser", user_secret_name(user.metadata.name), "Opaque", data)
@@ -54,7 +61,11 @@ def _host(service: Service) -> str:
 
 
 def _pod_addresses(node: ConduitNode) -> list[str]:
-    """Return each pod's address, verified against the Service's name: a user's certificate need have no other."""
+    """Return the gRPC address of each pod of a ConduitNode, in the form `SERVICE_NAME@POD_HOST:PORT`.
+
+    Clients verify the TLS certificate against the name before the `@`. A certificate that the user has provided might
+    contain only the Service's name, and not the names of the pods.
+    """
     names = ServiceNames.of(node)
     domain = server_name(names.pods, names.namespace)
     port = node.spec.listeners.grpc.port

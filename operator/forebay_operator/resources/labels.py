@@ -10,7 +10,10 @@ UID = "forebay.dev/uid"
 
 MANAGER = "forebay-operator"
 MANAGED_LABELS = {PART_OF: "forebay", MANAGED_BY: MANAGER}
-"""Labels on every object that the operator creates, and on no other Forebay object."""
+"""The labels that mark a Kubernetes object as created by the operator.
+
+Forebay objects from other sources do not have this set of labels.
+"""
 
 
 def role_selector(role: str) -> dict[str, str]:
@@ -19,10 +22,10 @@ def role_selector(role: str) -> dict[str, str]:
 
 
 def selector(owner: Resource, role: str) -> dict[str, str]:
-    """Return the selector for a resource's pods.
+    """Return the label selector for a resource's pods.
 
-    It omits the UID, because a StatefulSet's selector is immutable and a recreated resource adopts the objects of its
-    predecessor. `part-of` excludes similarly named pods of other charts.
+    It does not contain the resource's UID. A recreated resource takes over the existing StatefulSet, whose selector
+    cannot be changed. The `part-of` label keeps it from matching pods of other Helm charts that have similar names.
     """
     return {**role_selector(role), INSTANCE: owner.metadata.name}
 

@@ -10,7 +10,10 @@ GROUP = "rbac.authorization.k8s.io"
 
 
 def lease_rbac(owner: Resource, role: str, name: str, other_account: str | None = None) -> list[Body]:
-    """Build a Role and RoleBinding. The service account and the Lease are both called `name`."""
+    """Build the Role and RoleBinding that let a Store's pods use their Lease to elect a primary.
+
+    `name` is the name of both the Lease and the pods' service account.
+    """
     leases = {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"]}
     rules = [
         # RBAC cannot restrict create by resource name.
@@ -26,7 +29,10 @@ def lease_rbac(owner: Resource, role: str, name: str, other_account: str | None 
 
 
 def with_running_accounts(objects: Sequence[Body], pods: Sequence[Body]) -> list[Body]:
-    """Return a service's objects with the accounts of its present pods bound too, until a rollout has replaced them."""
+    """Return `objects` with the service accounts of the running pods added to the RoleBinding.
+
+    After a service switches to another service account, its old pods need their permissions until they are replaced.
+    """
     running = sorted(filter(None, (pod.get("spec", {}).get("serviceAccountName") for pod in pods)))
     return [_also_binding(body, running) if body["kind"] == "RoleBinding" else body for body in objects]
 
@@ -37,4 +43,4 @@ def _also_binding(binding: Body, accounts: Sequence[str]) -> Body:
 
 
 def _subjects(accounts: Sequence[str], namespace: str) -> list[Body]:
-    return [{"kind": "ServiceAccount", "name": each, "namespace": namespace} for each in dict.fromkeys(accounts)]
+    return [{"kind": "ServiceAccount", "name": name, "namespace": namespace} for name in dict.fromkeys(accounts)]

@@ -36,32 +36,35 @@ class ServiceNames(Names):
 
     @property
     def role(self) -> str:
-        """The component name used in labels."""
+        """The service's kind in lowercase, such as `store`. It is used in labels and object names."""
         return self.kind.lower()
 
     @property
     def main(self) -> str:
-        """The StatefulSet, the client Service, and every other object that exists once per service."""
+        """The base name of the service's objects, such as `hub-store`.
+
+        It names the StatefulSet, the Kubernetes Service for clients, and other objects such as the NetworkPolicy.
+        """
         return f"{self.name}-{self.role}"
 
     @property
     def pods(self) -> str:
-        """The headless Service that gives each pod a name."""
+        """The name of the headless Service that gives each pod a DNS name."""
         return f"{self.main}-pods"
 
     @property
     def announce(self) -> str:
-        """The Service by which BitTorrent clients reach an Announcer."""
+        """The name of the Service by which BitTorrent clients reach an Announcer."""
         return f"{self.name}-announce"
 
     @property
     def links(self) -> str:
-        """The Service by which routers outside the cluster link to a Router over UDP."""
+        """The name of the Service by which routers outside the cluster link to a Router over UDP."""
         return f"{self.name}-links"
 
     @property
     def external(self) -> str:
-        """The Service by which clients outside the cluster reach a Store."""
+        """The name of the Service by which clients outside the cluster reach a Store."""
         return f"{self.main}-external"
 
     def conduit(self, pod: int) -> str:
@@ -70,26 +73,29 @@ class ServiceNames(Names):
 
     @property
     def config(self) -> str:
-        """The Secret with its configuration."""
+        """The name of the Secret with the service's configuration."""
         return f"{self.main}-config"
 
     @property
     def config_parts(self) -> list[str]:
-        """The further Secrets of a Store's configuration. Pods mount all in advance, so that growth restarts none."""
+        """The names of the additional Secrets that store a Store's configuration when it is too large for one.
+
+        Pods mount all of them from the start, so that they need no restart when the configuration grows.
+        """
         return [f"{self.config}-{number}" for number in range(CONFIG_PART_SECRETS)]
 
     @property
     def tls(self) -> str:
-        """The Secret with its certificate."""
+        """The name of the Secret with the service's server certificate."""
         return f"{self.main}-tls"
 
     @property
     def identity(self) -> str:
-        """The Secret with the client certificate with which a Shovel calls its endpoints."""
+        """The name of the Secret with a Shovel's client certificate for its source and destination services."""
         return f"{self.main}-identity"
 
     def client(self, client: str) -> str:
-        """Return the name of the Secret with a client's certificate."""
+        """Return the name of the Secret with the certificate for `client`, an entry of the service's `spec.clients`."""
         return f"{self.main}-client-{client}"
 
 
@@ -103,16 +109,19 @@ class SpillNames(Names):
 
     @property
     def host(self) -> str:
-        """The DNS name of that Valkey."""
+        """The DNS name of the Spill's managed Valkey."""
         return f"{self.valkey}.{self.namespace}.svc"
 
     def url(self, transport: Transport, password: str = "") -> str:
-        """Return the URL of that Valkey, without options."""
+        """Return the URL of the Spill's managed Valkey, without options."""
         port = VALKEY_TLS_PORT if transport is Transport.TLS else VALKEY_PORT
         return f"{transport}://:{quote(password, safe='')}@{self.host}:{port}/0"
 
     def purge(self, uid: str) -> str:
-        """Return the name of the Job that purges a service's keys. It is unique per Spill and service."""
+        """Return the name of the Job that removes a deleted service's Redis keys from this Spill.
+
+        `uid` is the service's UID. The name is unique for each Spill and service.
+        """
         return f"purge-{uid}-{digest(self.name)[:8]}"
 
 
@@ -121,18 +130,26 @@ class CompactionNames(Names):
 
     @property
     def tls(self) -> str:
-        """The Secret with the client certificate of its runs."""
+        """The name of the Secret with the client certificate that the Compaction's Spark jobs use."""
         return f"{self.name}-compaction-tls"
 
     @property
     def policy(self) -> str:
-        """The NetworkPolicy of its drivers and executors."""
+        """The name of the NetworkPolicy for the Compaction's drivers and executors."""
         return f"{self.name}-compaction"
 
     def run(self, generation: int, due: datetime) -> str:
-        """Return a run's name: an RFC 1035 label, as the Spark operator requires, made unique by the UTC minute."""
+        """Return the name for the Job or SparkApplication of one run.
+
+        It includes the spec's generation and the due time in UTC, to the minute, which make it unique. The Spark
+        operator requires it to be an RFC 1035 label.
+        """
         return f"{self.name}-{generation}-{due.astimezone(UTC):%Y%m%d%H%M}"
 
     def continuous_run(self, generation: int, due: datetime) -> str:
-        """Return a name of the same length that is unique by the second, since a restart can follow within a minute."""
+        """Return a name for a run of a continuous archive, with a timestamp that includes the seconds.
+
+        Seconds are needed because the job can restart within a minute. The name has the same length as those from the
+        `run` method.
+        """
         return f"{self.name}-{generation}-{due.astimezone(UTC):%y%m%d%H%M%S}"

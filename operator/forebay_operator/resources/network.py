@@ -13,13 +13,19 @@ from forebay_operator.resources.ownership import owned
 
 TCP, UDP = "TCP", "UDP"
 PASS_THROUGH = "tls"  # noqa: S105 not a password
-"""The `appProtocol` of a port with TLS. A service mesh would parse `grpc` as HTTP/2 without TLS."""
+"""The `appProtocol` for Service ports that use TLS, including gRPC ports.
+
+With the value `grpc`, a service mesh would try to parse the encrypted traffic as plain HTTP/2.
+"""
 OPAQUE = "tcp"
-"""That of other protocols but HTTP. A mesh that had to detect one would wait forever if the server speaks first."""
+"""The `appProtocol` of a port without TLS or HTTP.
+
+A mesh that had to detect the protocol would wait forever if the server speaks first.
+"""
 MANAGED_PODS = {"podSelector": {"matchLabels": MANAGED_LABELS}}
-"""The operator-managed pods of the same namespace."""
+"""The NetworkPolicy peer that selects the operator-managed pods of the same namespace."""
 ANY_POD: Body = {"namespaceSelector": {}}
-"""Every pod of the cluster."""
+"""The NetworkPolicy peer that selects every pod of the cluster."""
 
 
 def service(owner: Resource, role: str, name: str, ports: Sequence[Body], **more: Any) -> Body:
@@ -34,7 +40,7 @@ def configured_service(body: Body, options: ServiceOptions | None, default: Serv
     metadata = body["metadata"] | non_empty(annotations=options.annotations)
     balancer = non_empty(
         loadBalancerSourceRanges=[
-            str(ip_network(each, strict=False)) for each in options.load_balancer_source_ranges or ()
+            str(ip_network(cidr, strict=False)) for cidr in options.load_balancer_source_ranges or ()
         ],
         loadBalancerClass=options.load_balancer_class,
     )
@@ -42,7 +48,7 @@ def configured_service(body: Body, options: ServiceOptions | None, default: Serv
 
 
 def without_load_balancer(body: Body) -> Body:
-    """Return a Service as one of type ClusterIP."""
+    """Return a Service changed to type ClusterIP, without its load balancer fields."""
     external = (*LOAD_BALANCER_FIELDS, "externalTrafficPolicy")
     spec = {name: value for name, value in body["spec"].items() if name not in external}
     return body | {"spec": spec | {"type": ServiceType.CLUSTER_IP.value}}

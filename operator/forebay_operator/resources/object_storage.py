@@ -7,7 +7,10 @@ from forebay.util.bucket_uris import is_azure, is_in_bucket
 
 
 def storage_credentials(storage: ObjectStorage | None, location: str) -> StorageCredentials:
-    """Return the Secret and the workload identity for a location."""
+    """Return how a pod authenticates to the object storage at `location`.
+
+    The result names the Secret with the credentials, and has the settings for a workload identity if one is used.
+    """
     if storage is None:
         return StorageCredentials()
     if not (storage.workload_identity and is_in_bucket(location)):

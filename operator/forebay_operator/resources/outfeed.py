@@ -42,7 +42,11 @@ def listeners(outfeed: Outfeed) -> list[Listener]:
 
 
 def _nntp_listener(nntp: NntpListener, audience: Audience) -> Listener:
-    """Return the NNTP listener. Unless it checks its feeders itself, only operator-managed pods may connect."""
+    """Describe an Outfeed's NNTP port, and who may connect to it.
+
+    If the spec restricts clients neither by address (`allow`) nor by login (`users`), only pods that the operator
+    manages may connect.
+    """
     application = PASS_THROUGH if nntp.tls and nntp.tls.mode is TlsMode.IMPLICIT else OPAQUE
     if nntp.allow:
         # An ipBlock does not select pods with every network plugin; the service checks their addresses.

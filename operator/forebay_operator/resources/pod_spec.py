@@ -1,4 +1,7 @@
-"""Supplies the pod builder with a resource's labels and the operator's settings, and relates pods to each other."""
+"""Helpers for building pod templates.
+
+They collect a resource's labels and the operator's defaults for `build_pod`, and they build pod affinity rules.
+"""
 
 from typing import Any
 
@@ -13,9 +16,10 @@ from forebay_operator.settings import Placement, PodSettings, Settings, SparkSet
 
 
 def pod_base(owner: Resource, role: str, settings: Settings, defaults: Placement, **digests: str) -> PodBase:
-    """Describe a resource's pods. `defaults` is their section of the settings.
+    """Return the labels, scheduling options and other common settings for a resource's pods.
 
-    `digests` become `forebay.dev/` annotations, so that a change in one of them rolls the pods.
+    `defaults` is the section of the operator's settings for this kind of pod. Each of `digests` becomes a
+    `forebay.dev/` annotation, so the pods are replaced when its value changes.
     """
     image = defaults.image if isinstance(defaults, SparkSettings) else settings.image
     placement = {
@@ -38,14 +42,20 @@ def pod_base(owner: Resource, role: str, settings: Settings, defaults: Placement
 
 
 def published_defaults(settings: Settings) -> dict[str, str]:
-    """Return the annotation from which `kubectl forebay` learns how to run a pod in a team's namespace."""
+    """Return an annotation that publishes the operator's default image, security context and pod placement.
+
+    `kubectl forebay` reads it to start a pod in a namespace that uses another namespace's Store.
+    """
     wanted: Any = {"image": True, "pod_security_context": True, "service": set(Placement.model_fields)}
     defaults = settings.model_dump_json(by_alias=True, exclude_none=True, exclude_unset=True, include=wanted)
     return {ANNOTATION: defaults}
 
 
 def with_cpu_limit(resources: Body, settings: Settings) -> Body:
-    """Return a Job's resources with the CPU limit of services, if they have one, since a quota may require it."""
+    """Add the CPU limit that is configured for service pods, if any, to a Job's resource requirements.
+
+    A namespace's ResourceQuota may reject pods that have no CPU limit.
+    """
     limit = (settings.service.resources.get("limits") or {}).get("cpu")
     if not limit:
         return resources
@@ -63,5 +73,5 @@ def prefer_separate_nodes(pod: Body, owner: Resource, role: str, options: PodOpt
 
 
 def same_node(owner: Resource, role: str) -> Body:
-    """Return the affinity term for the nodes that run a pod of a resource."""
+    """Return a pod affinity term that matches the nodes on which a pod of `owner` is running."""
     return {"labelSelector": {"matchLabels": selector(owner, role)}, "topologyKey": "kubernetes.io/hostname"}

@@ -4,10 +4,11 @@ from forebay_operator.body import Body
 
 
 def http_probes() -> Body:
-    """Build probes for a service's plain HTTP `health` port, which needs no certificate.
+    """Build the startup, liveness and readiness probes for a service's `health` port.
 
-    Reading a large log at startup can take minutes. Liveness allows 30 seconds, longer than a full disk or a busy node
-    stalls a live process.
+    That port serves plain HTTP, so the probes need no certificate. The startup probe allows ten minutes, because
+    reading a large log can take minutes. The liveness probe allows 30 seconds, so that a process that is briefly
+    stalled by a full disk or a busy node is not restarted.
     """
     return {
         "startupProbe": probe(http_get("/healthz"), period=2, failures=300),

@@ -21,7 +21,10 @@ RESOURCES = {"requests": {"cpu": "10m", "memory": "64Mi"}, "limits": {"memory": 
 MAX_ATTEMPTS = 5
 DEADLINE_SECONDS = 900
 TTL_SECONDS = 600
-"""Time for which a finished Job is kept for inspection. A failed Job is recreated afterwards."""
+"""Seconds for which a finished purge Job is kept for inspection before Kubernetes deletes it.
+
+If the Job failed, the operator then creates it again.
+"""
 
 
 def purge_job(spill: Spill, kind: str, uid: str, settings: Settings) -> Body:
@@ -40,7 +43,11 @@ def purge_job(spill: Spill, kind: str, uid: str, settings: Settings) -> Body:
 
 
 def _server_options(spill: Spill) -> PodOptions:
-    """Return those options of a managed server that admission policies ask of every pod."""
+    """Return the pod options for the Job that deletes a removed service's keys from a Spill.
+
+    They are copied from the Spill's Valkey pod, and limited to those that a cluster's admission policies may require,
+    such as labels and the security context.
+    """
     own = spill.spec.managed.pod if spill.spec.managed else None
     shared = ("labels", "annotations", "securityContext", "resources", "serviceAccountName")
     return PodOptions.model_validate(
@@ -49,12 +56,12 @@ def _server_options(spill: Spill) -> PodOptions:
 
 
 def ignore_disruptions() -> Body:
-    """Build the rule that keeps an eviction from counting as a Job failure."""
+    """Build a rule for a Job's `podFailurePolicy`, so that an evicted pod does not count as a failure."""
     return {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]}
 
 
 def process(spill: Spill, kind: str, uid: str, settings: Settings) -> ContainerSpec:
-    """Describe the Job's container."""
+    """Return the container spec of the Job that removes a deleted service's Redis keys from a Spill."""
     url, volumes = server(spill)
     return ContainerSpec(
         name=ROLE,
@@ -66,7 +73,7 @@ def process(spill: Spill, kind: str, uid: str, settings: Settings) -> ContainerS
 
 
 def server(spill: Spill) -> tuple[tuple[str, ...], tuple[Volume, ...]]:
-    """Return the arguments and volumes with which a job connects to the Spill."""
+    """Return the command-line arguments and Secret volumes that a purge Job needs to connect to the Spill (Redis)."""
     arguments, volumes = _url(spill)
     options = ["persistence=optional"] if spill.spec.persistence is Persistence.OPTIONAL else []
     for option, name, source in _certificates(spill):
@@ -77,7 +84,10 @@ def server(spill: Spill) -> tuple[tuple[str, ...], tuple[Volume, ...]]:
 
 
 def _certificates(spill: Spill) -> Iterator[tuple[str, str, PemSource]]:
-    """Yield the URL option, a short name and the source of each PEM file."""
+    """Yield one tuple for each TLS file needed to connect to the Spill (Redis).
+
+    It has the Redis URL option for the file, a short name for it, and the Secret key that contains it.
+    """
     tls = spill.spec.tls
     if tls and tls.authorities_from:
         yield "ssl_ca_certs", "ca", tls.authorities_from
@@ -87,7 +97,10 @@ def _certificates(spill: Spill) -> Iterator[tuple[str, str, PemSource]]:
 
 
 def _url(spill: Spill) -> tuple[tuple[str, str], tuple[Volume, ...]]:
-    """Return the URL option and the volume that it needs. A password never appears on the command line."""
+    """Return the command-line option that gives a purge Job the Spill's Redis URL, and any volume that it needs.
+
+    A URL from a Secret is mounted as a file, so that its password does not appear on the command line.
+    """
     if spill.spec.url:
         return ("--url", spill.spec.url), ()
     source = spill.spec.url_from

@@ -12,7 +12,10 @@ STORAGE_CA = "/etc/forebay/object-storage"
 
 
 def restore_containers(resource: Service, service: ContainerSpec) -> list[ContainerSpec]:
-    """Return the container that fills an empty volume, if any. The service's own container gets no credentials."""
+    """Return the init container that restores a backup onto an empty volume, if `spec.restoreFrom` is set.
+
+    Only this container gets the credentials for the object storage. The service's main container does not.
+    """
     source = resource.spec.restore_from if isinstance(resource, Store | Outfeed) else None
     if source is None:
         return []
@@ -30,7 +33,11 @@ def restore_containers(resource: Service, service: ContainerSpec) -> list[Contai
 
 
 def with_storage(container: ContainerSpec, storage: BackupStorage, location: str) -> ContainerSpec:
-    """Give a `forebay backup` command its credentials and CA. A restored service starts without the Secret."""
+    """Add the object storage's credentials and CA to a container that runs `forebay backup`.
+
+    The Secret is mounted as optional, so that a service that has already been restored can still start if the Secret is
+    gone.
+    """
     container = replace(container, storage=storage_credentials(storage, location), reports_errors=True)
     if not storage.secret_name:
         return container

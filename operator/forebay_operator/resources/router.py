@@ -22,10 +22,13 @@ from forebay_operator.settings import Settings
 
 
 def router_objects(router: Router, spill_hash: str, settings: Settings, *, monitoring: bool) -> list[Body]:
-    """Return all objects of a Router except Secrets, in the order to apply them.
+    """Return the Kubernetes objects of a Router, except its Secrets, in the order in which to apply them.
 
-    `spill_hash` is its Spill's `server_digest`, or empty; `monitoring` is whether the ServiceMonitor CRD is installed.
-    The pods are interchangeable and have no volume: pending messages stay with their senders or in the Spill.
+    `spill_hash` is a digest of the Redis server address of the Router's Spill, or empty if it has no Spill.
+    `monitoring` is whether the ServiceMonitor CRD is installed.
+
+    The pods are interchangeable and have no persistent volume. Undelivered messages stay with their senders or in the
+    Spill.
     """
     outside, memory = link_listeners(router), router.spec.memory
     # Request the full limit: a pod that exceeds its request is evicted first under memory pressure.
@@ -46,13 +49,19 @@ def router_objects(router: Router, spill_hash: str, settings: Settings, *, monit
 
 
 def process_listeners(router: Router) -> list[Listener]:
-    """Return the TCP listener for processes, if any. It admits the same callers as the gRPC listener."""
+    """Return the Router's TCP listener for application processes, or an empty list if it is disabled.
+
+    Its NetworkPolicy rule allows the same sources as the rule for the gRPC port.
+    """
     listener = router.spec.listeners.tcp
     return [replace(grpc_listener(router), name="tcp", port=listener.port)] if listener else []
 
 
 def link_listeners(router: Router) -> list[Listener]:
-    """Return the listener for UDP links, if any. It is open to any address; the shared key authenticates."""
+    """Return the UDP listener through which other routers link to this Router, if it has one.
+
+    By default, it is open to any address, because the routers authenticate each other with a shared key.
+    """
     listener = router.spec.listeners.udp
     audience = external_audience(router.spec.external_service)
     return [Listener("udp", listener.port, protocol=UDP, outside=True, audience=audience)] if listener else []
@@ -61,10 +70,13 @@ def link_listeners(router: Router) -> list[Listener]:
 def links_service(router: Router, outside: Sequence[Listener]) -> Body:
     """Build the external Service for UDP links."""
     names = ServiceNames.of(router)
-    ports = [listener_port(each) for each in outside]
+    ports = [listener_port(listener) for listener in outside]
     return external_service(router, names.role, names.links, ports, router.spec.external_service)
 
 
 def router_leftovers(router: Router) -> list[tuple[Kind, str]]:
-    """Return the links Service for deletion if there is no UDP listener."""
+    """Return the kinds and names of the objects that a Router no longer needs, and that should be deleted.
+
+    That is the Service for links from other routers, if the Router has no UDP listener.
+    """
     return [] if link_listeners(router) else [(SERVICE, ServiceNames.of(router).links)]

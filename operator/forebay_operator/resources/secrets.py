@@ -13,9 +13,9 @@ from forebay_operator.resources.ownership import owned
 from forebay_operator.valkey_secret import PASSWORD, URL, VALKEY_CONF, Transport
 
 REVISION, DOCUMENT = "revision", "document"
-"""Keys of the Secret with a service's configuration."""
+"""The keys for the revision number and the encoded document in a service's configuration Secret."""
 CLIENTS = "forebay.dev/clients"
-"""The annotation on a server certificate's Secret that lists the clients that may have a Secret."""
+"""The annotation on a service's TLS Secret that lists the clients for which a Secret may have been created."""
 
 
 def config_secret(service: Resource, revision: int, document: bytes) -> Body:
@@ -26,13 +26,16 @@ def config_secret(service: Resource, revision: int, document: bytes) -> Body:
 
 
 def index_secret(service: Resource, revision: int, index: bytes, pieces: Mapping[str, bytes]) -> Body:
-    """Build the same Secret for a configuration in parts, with some of its pieces."""
+    """Build the main Secret of a large configuration that is spread over several Secrets.
+
+    It contains the revision number, the `index` that lists the configuration's parts, and the data chunks in `pieces`.
+    """
     data = {REVISION: str(revision).encode(), INDEX: index, **pieces}
     return pieces_secret(service, ServiceNames.of(service).config, data)
 
 
 def pieces_secret(service: Resource, name: str, pieces: Mapping[str, bytes]) -> Body:
-    """Build a Secret with pieces of a configuration."""
+    """Build a Secret that stores data chunks of a large configuration, with one key for each chunk."""
     return secret(service, ServiceNames.of(service).role, name, "Opaque", pieces)
 
 
@@ -50,7 +53,10 @@ def server_secret(
     clients: Collection[str] = (),
     external: bytes = b"",
 ) -> Body:
-    """Build a service's own TLS Secret, annotated with the names of its clients."""
+    """Build the Secret with a service's server certificate.
+
+    An annotation on it lists the names of the service's clients.
+    """
     body = tls_secret(service, ServiceNames.of(service).tls, chain, key, authorities)
     body["metadata"]["annotations"] = {CLIENTS: ",".join(sorted(clients))}
     if external:
@@ -59,7 +65,7 @@ def server_secret(
 
 
 def recorded_clients(secret: Body) -> set[str]:
-    """Return the client names in the annotation of a server Secret."""
+    """Return the names of a service's clients from the annotation on the Secret with its server certificate."""
     return set(filter(None, secret["metadata"].get("annotations", {}).get(CLIENTS, "").split(",")))
 
 
@@ -70,7 +76,7 @@ def valkey_secret(
     names = SpillNames.of(spill)
     url = names.url(transport, password)
     if certificates and transport is Transport.TLS:
-        # With the CAs in it, the URL is all that a service, a job or a command needs, also one of an earlier release.
+        # The URL includes the CAs, so that it is all that a service, job or command needs, even in an earlier release.
         url += f"?ssl_ca_data={quote(certificates.authorities)}"
     data = {
         URL: url.encode(),

@@ -37,28 +37,37 @@ CONFIG, TLS, DATA = "/etc/forebay/config", "/etc/forebay/tls", "/var/lib/forebay
 VOLATILE_SIZE = "64Mi"
 """Size limit of the data directory of a pod without a persistent volume."""
 POD_VARIABLE = "FOREBAY_POD"
-"""Environment variable with the name of a pod."""
+"""The environment variable that contains a pod's name."""
 ENDPOINTS_SECONDS = 3
-"""Time for load balancers to stop routing to a terminating pod."""
+"""Seconds for which a terminating pod keeps serving, so that load balancers have time to stop routing to it."""
 GRACE_SECONDS = 45
-"""Termination grace period: draining takes up to 28 s, and a final flush follows."""
+"""Termination grace period in seconds. Draining takes up to 28 s, and a final flush follows."""
 
 
 @dataclass(frozen=True)
 class Listener:
-    """A port on which a service listens."""
+    """A port on which a service listens, with the details needed for its Kubernetes Service and NetworkPolicy."""
 
     name: str
     port: int
     application: str = ""
     """The Service port's `appProtocol`."""
     callers: tuple[Body, ...] = ()
-    """The NetworkPolicy peers that may connect, unless the settings narrow its audience. Empty allows any address."""
+    """The NetworkPolicy peers that may connect to this port by default. An empty tuple allows any address.
+
+    The operator's settings can restrict this further.
+    """
     protocol: str = TCP
     outside: bool = False
-    """Whether the client Service omits the port: it is on an external Service, or only for the other pods."""
+    """Whether the port is left out of the main Service, which clients in the cluster use.
+
+    Such a port is either on a separate external Service, or used only between the service's own pods.
+    """
     checks_addresses: bool = False
-    """Whether the service must see the addresses of its clients, even through an exposed client Service."""
+    """Whether the server checks the IP addresses of clients on this port.
+
+    A Service that exposes the port outside the cluster must then preserve the source addresses.
+    """
     audience: Audience = Audience.CLIENTS
 
 
@@ -69,24 +78,28 @@ def is_exposed(resource: Service) -> bool:
 
 
 def client_audience(resource: Service) -> Audience:
-    """Return who the ports of a resource's client Service are for."""
+    """Return the `Audience` of the ports of a resource's client Service."""
     return Audience.EXTERNAL if is_exposed(resource) else Audience.CLIENTS
 
 
 def external_audience(options: ServiceOptions | None) -> Audience:
-    """Return who the ports of an external Service are for. By default, it is a load balancer."""
+    """Return the `Audience` of the ports of an external Service, whose default type is LoadBalancer."""
     return Audience.CLIENTS if options and options.type is ServiceType.CLUSTER_IP else Audience.EXTERNAL
 
 
 def grpc_listener(resource: Service) -> Listener:
-    """Return the gRPC listener. It is open to all pods, and to any address if its Service is exposed."""
+    """Describe a service's gRPC port.
+
+    By default, any pod in the cluster may connect to it. If the service is exposed outside the cluster, any address
+    may.
+    """
     port = resource.spec.listeners.grpc.port
     callers = () if is_exposed(resource) else (ANY_POD,)
     return Listener("grpc", port, PASS_THROUGH, callers, audience=client_audience(resource))
 
 
 def health_listener(resource: Service) -> Listener:
-    """Return the health and metrics listener, which is open to all because it reveals no secrets."""
+    """Return the health and metrics listener, which is open to all by default because it reveals no secrets."""
     return Listener("health", resource.spec.listeners.health.port, "http", audience=Audience.METRICS)
 
 
@@ -143,20 +156,23 @@ def service_objects(
 
 
 def service_leftovers(resource: Service, settings: Settings, *, monitoring: bool) -> list[tuple[Kind, str]]:
-    """Return the ServiceMonitor for deletion if the settings have disabled it."""
+    """Return the kinds and names of a service's objects that should be deleted.
+
+    The list has its ServiceMonitor if the operator's settings turn ServiceMonitors off, and is otherwise empty.
+    """
     is_unwanted = monitoring and not settings.monitoring.service_monitor
     return [(SERVICE_MONITOR, ServiceNames.of(resource).main)] if is_unwanted else []
 
 
 def account(resource: Service, names: ServiceNames) -> Body:
-    """Build the service's own ServiceAccount, which has no permissions by default."""
+    """Build the ServiceAccount for the pods of a service. It has no permissions by default."""
     return owned(resource, names.role, "v1", "ServiceAccount", names.main, automountServiceAccountToken=False)
 
 
 def client_service(resource: Service, names: ServiceNames, listeners: Sequence[Listener]) -> Body:
     """Build the Service for clients and Prometheus."""
-    body = service(resource, names.role, names.main, [listener_port(each) for each in listeners if not each.outside])
-    if is_exposed(resource) and any(each.checks_addresses for each in listeners):
+    body = service(resource, names.role, names.main, [listener_port(item) for item in listeners if not item.outside])
+    if is_exposed(resource) and any(listener.checks_addresses for listener in listeners):
         body["spec"]["externalTrafficPolicy"] = "Local"
     return configured_service(body, resource.spec.service, ServiceType.CLUSTER_IP)
 
@@ -187,7 +203,7 @@ def service_set(
     host_network: bool,
     **digests: str,
 ) -> Body:
-    """Build the service's StatefulSet."""
+    """Build the StatefulSet that runs the pods of a service, such as a Store or a Router."""
     options = resource.spec.pod or PodOptions()
     base = pod_base(resource, names.role, settings, settings.service, **digests)
     template = build_pod(base, options, container, restore_containers(resource, container))
@@ -222,7 +238,7 @@ def use_host_network(pod: Body) -> None:
     """
     name = {"name": POD_VARIABLE, "valueFrom": {"fieldRef": {"fieldPath": "metadata.name"}}}
     [container] = pod["containers"]
-    container["env"] = [*(each for each in container.get("env", ()) if each["name"] != POD_VARIABLE), name]
+    container["env"] = [*(item for item in container.get("env", ()) if item["name"] != POD_VARIABLE), name]
     pod |= {"hostNetwork": True, "dnsPolicy": "ClusterFirstWithHostNet"}
     # Network sysctls are not allowed on the host network.
     pod["securityContext"].pop("sysctls", None)
@@ -231,7 +247,10 @@ def use_host_network(pod: Body) -> None:
 def process(
     names: ServiceNames, listeners: Sequence[Listener], resources: Body, settings: Settings, *, volatile: bool
 ) -> ContainerSpec:
-    """Describe the service's container. With `volatile`, its data directory is an emptyDir."""
+    """Return the spec of the main container in a service's pods.
+
+    With `volatile`, the data directory is an emptyDir instead of a persistent volume.
+    """
     return ContainerSpec(
         name=names.role,
         image=settings.image.name,
@@ -242,7 +261,7 @@ def process(
             Volume(VOLUME, DATA, {"emptyDir": {"sizeLimit": VOLATILE_SIZE}} if volatile else {}),
         ),
         resources=resources,
-        ports={each.name: Port(each.port, each.protocol) for each in listeners},
+        ports={item.name: Port(item.port, item.protocol) for item in listeners},
         probes=http_probes(),
     )
 

@@ -9,13 +9,17 @@ from forebay_operator.resources.service import grpc_listener, health_listener, s
 from forebay_operator.settings import Settings
 
 CLIENT_TLS = "/etc/forebay/client-tls"
-"""A shovel looks for its client certificate in a directory of this name beside that of its server certificate."""
+"""The path at which a Shovel's client certificate is mounted.
+
+The Shovel looks for this directory next to the directory of its server certificate.
+"""
 
 
 def shovel_objects(shovel: Shovel, settings: Settings, *, monitoring: bool) -> list[Body]:
     """Return all objects of a Shovel except Secrets, in the order to apply them.
 
-    `monitoring` is whether the ServiceMonitor CRD is installed. The pod has no volume: messages stay in the source.
+    `monitoring` is whether the ServiceMonitor CRD is installed. The pod has no persistent volume: messages stay in the
+    source.
     """
     memory = shovel.spec.memory
     return service_objects(

@@ -17,7 +17,10 @@ def driver_account(compaction: Compaction, settings: Settings) -> str:
 
 
 def driver_rbac(compaction: Compaction, settings: Settings) -> list[Body]:
-    """Build the ServiceAccount and its RoleBinding, if the Compaction needs its own."""
+    """Build the ServiceAccount and RoleBinding with which a Compaction's Spark driver creates executors.
+
+    The list is empty if the Compaction runs as a plain Job, or if the Helm chart provides an account in its namespace.
+    """
     namespace, role = compaction.metadata.namespace, settings.spark.cluster_role
     if compaction.spec.engine is not Engine.SPARK_APPLICATION or namespace in settings.namespaces:
         return []

@@ -45,7 +45,10 @@ def command(run: SparkRun) -> list[str]:
 
 
 def resources(spec: CompactionSpec) -> Body:
-    """Return requests and limits: the heap plus the overhead that Spark would request for Python."""
+    """Return the CPU and memory requests and limits of a Spark Job's pod.
+
+    The memory is the driver's Java heap plus the overhead that Spark would add for PySpark.
+    """
     driver = spec.driver
     heap = driver.memory
     memory = quantity(heap + overhead_of(heap, min_overhead(spec) or MIN_OVERHEAD))

@@ -31,13 +31,19 @@ DRIVER, EXECUTOR = "driver", "executor"
 REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 PASSWD = "forebay.dev/passwd"  # noqa: S105 the name of an annotation
 GRACE_SECONDS = 60
-"""A continuous archive waits up to 20 seconds for its batches, and then has to disconnect and stop Spark."""
+"""Termination grace period in seconds of a continuous archive's driver.
+
+It waits up to 20 seconds for its batches, and then has to disconnect and stop Spark.
+"""
 
 
 def run_template(
     run: SparkRun, component: str, settings: Settings, name: str, resources: Body, command: Sequence[str] = ()
 ) -> Body:
-    """Return the pod template for the driver or the executors. `name` is that of its container."""
+    """Return the pod template for a Spark driver or for its executors, as `component` selects.
+
+    `name` is the name of the pod's container.
+    """
     spec = run.compaction.spec
     scratch = (Volume(volume, path, {"emptyDir": {}}) for volume, path in SCRATCH)
     container = ContainerSpec(
@@ -78,7 +84,7 @@ def spark_policy(compaction: Compaction, settings: Settings) -> Body:
     if spec.is_continuous:
         # For the operator, in whichever namespace it runs. The port is read-only, like the health port of a service.
         ingress.append(ingress_rule(STATUS_PORT, *admitted_peers(compaction, Audience.METRICS, [ANY_POD], settings)))
-    # The UI of a run with a client certificate or storage credentials needs a policy from its user.
+    # If a run has a client certificate or storage credentials, users must open its UI with their own policy.
     if not has_credentials(spec):
         monitors = admitted_peers(compaction, Audience.METRICS, (), settings)
         ingress += [ingress_rule(port, *monitors) for port in monitoring_ports(spec)]
@@ -97,7 +103,11 @@ def run_secrets(run: SparkRun) -> Sequence[Volume]:
 
 
 def run_pod_options(run: SparkRun) -> PodOptions:
-    """Return the pod options of a run. To share an Outfeed's volume, it needs that pod's node and user."""
+    """Return the pod options for a run of a Compaction.
+
+    A job that mounts an Outfeed's volume must run on the same node and as the same user as the Outfeed. It therefore
+    gets the Outfeed's tolerations and security context, unless the Compaction sets its own.
+    """
     options = run.compaction.spec.pod or PodOptions()
     if not isinstance(run.target, Outfeed) or not mounts_outfeed(run.compaction.spec) or run.target.spec.pod is None:
         return options
@@ -117,8 +127,8 @@ def add_passwd(template: Body) -> None:
 
 
 def run_volumes(run: SparkRun) -> list[Volume]:
-    """Return a volume for each claim that a run uses."""
-    wanted = [(each.claim, each.path, each.read_only) for each in run.compaction.spec.volumes]
+    """Return the pod volumes for the PersistentVolumeClaims that a Compaction's Spark job mounts."""
+    wanted = [(mount.claim, mount.path, mount.read_only) for mount in run.compaction.spec.volumes]
     if mounts_outfeed(run.compaction.spec):
         only_reads = run.compaction.spec.job is Job.VERIFY_MESSAGES
         wanted.insert(0, (claim(ServiceNames.of(run.target).main, 0), OUTFEED_DATA, only_reads))
@@ -129,7 +139,7 @@ def run_volumes(run: SparkRun) -> list[Volume]:
 
 
 def require_node_of_target(pod: Body, run: SparkRun) -> None:
-    """Place a pod beside its Outfeed's, because their volume may be ReadWriteOnce."""
+    """Require a pod to run on the node of its Outfeed's pod, because their shared volume may be ReadWriteOnce."""
     affinity = pod.get("affinity", {})
     pods = affinity.get("podAffinity", {})
     required = [*pods.get(REQUIRED, ()), same_node(run.target, ServiceNames.of(run.target).role)]

@@ -6,16 +6,19 @@ from collections.abc import Iterator
 from forebay.api.v1alpha1 import CompactionSpec
 
 BLOCK_MANAGER, BLOCK_MANAGER_PORT = "spark.blockManager.port", "7079"
-"""Spark declares this port in an executor's pod, but listens on a random one unless it is configured."""
+"""The Spark property for the block manager's port, and its value.
+
+Spark declares this port in an executor's pod, but listens on a random one unless it is configured.
+"""
 UI_PORT, UI_TLS_OFFSET = 4040, 400
-"""Spark's defaults."""
+"""The default port of the Spark UI, and the offset from it to the UI's TLS port."""
 MAX_PORT = 65535
 SCRAPED_PORT = "prometheus.io/port"
 _JAVA_OPTIONS = re.compile(
     r"spark\.(driver|executor)\.(extra|default)JavaOptions"
     r"|(spark\.(executorEnv|kubernetes\.driverEnv)\.)?(JDK_JAVA|JAVA_TOOL|_JAVA)_OPTIONS"
 )
-"""The Spark properties and the environment variables from which Java takes options."""
+"""A pattern for the names of the Spark properties and environment variables from which Java takes options."""
 _ANNOTATION = re.compile(
     rf"spark\.kubernetes\.(driver|driver\.service|executor)\.annotation\.{re.escape(SCRAPED_PORT)}"
 )

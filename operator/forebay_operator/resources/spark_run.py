@@ -1,4 +1,7 @@
-"""The name, arguments and Spark configuration of a Compaction run, for either engine."""
+"""Builds the name, arguments and Spark configuration for a run of a Compaction.
+
+They are used both for runs as a SparkApplication and for runs as a plain Kubernetes Job.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -39,18 +42,22 @@ class SparkRun:
     compaction: Compaction
     target: Spill | Outfeed | Store
     services: Sequence[Mapping[str, str]]
-    """The services that use the target, if it is a Spill: kind, name and uid of each."""
+    """The kind, name and UID of each service that keeps data in the Spill that this run works on."""
     trigger: Trigger
     due: datetime
     """The scheduled time, or the current time for an unscheduled run."""
     additional_stores: Sequence[Store] = ()
     authorities: Sequence[CaSource] = ()
-    """The private CA of its object storage, if there is one."""
+    """The source of the object storage's private CA; empty if it has none."""
     pack_only: bool = False
 
     @property
     def name(self) -> str:
-        """The object's name. Two finite runs of one generation in the same minute have the same name."""
+        """The name of the run's SparkApplication or Job.
+
+        It contains the spec generation and the minute at which the run is due. For continuous runs, and runs that only
+        compress backlogs, it also contains the seconds.
+        """
         names, generation = CompactionNames.of(self.compaction), self.compaction.metadata.generation
         # A run that only packs must not take the name of one that is due in the same minute.
         name = names.continuous_run if self.compaction.spec.is_continuous or self.pack_only else names.run
@@ -68,7 +75,10 @@ class SparkRun:
 
 
 def run_object(run: SparkRun, api_version: str, kind: str, spec: Body) -> Body:
-    """Build a run's object. It must never change, or the Spark operator would restart the run."""
+    """Build the Job or SparkApplication for a Compaction run, with the given `spec`.
+
+    It must not be changed after creation, because the Spark operator would restart the run.
+    """
     body = owned(run.compaction, ROLE, api_version, kind, run.name, spec=spec)
     annotations = {
         DUE: format_time(run.due),
@@ -151,7 +161,7 @@ def _backfill_arguments(run: SparkRun) -> Iterator[str]:
 def _replay_arguments(run: SparkRun) -> Iterator[str]:
     replay = run.compaction.spec.replay
     assert replay is not None  # noqa: S101 guaranteed by validation
-    if run.compaction.spec.schedule:  # Each run publishes again. The UID sets a recreated Compaction apart.
+    if run.compaction.spec.schedule:  # Each run publishes again. The UID distinguishes a recreated Compaction.
         run_id = f"{run.name}-{run.compaction.metadata.uid[:8]}"
     else:
         run_id = lasting_run_id(run.compaction)
@@ -164,7 +174,7 @@ def _replay_arguments(run: SparkRun) -> Iterator[str]:
 
 
 def _optional(options: Mapping[str, object]) -> Iterator[str]:
-    """Yield the options that have a value."""
+    """Yield a command-line argument `OPTION=VALUE` for each option whose value is not None."""
     return (_escaped(f"{option}={value}") for option, value in options.items() if value is not None)
 
 
@@ -174,7 +184,7 @@ def _escaped(argument: str) -> str:
 
 
 def _connection(run: SparkRun, option: str) -> tuple[str, ...]:
-    """Return the arguments for calling the target through its Service."""
+    """Return the command-line arguments with which a Spark job connects to its target Store or Outfeed over TLS."""
     assert not isinstance(run.target, Spill)  # noqa: S101 guaranteed by validation
     return option, _address(run.target), "--tls", TLS
 
@@ -185,7 +195,7 @@ def _address(service: Outfeed | Store) -> str:
 
 
 def _data(run: SparkRun) -> str:
-    """Return the Outfeed's data directory on its mounted volume."""
+    """Return the path at which a Spark job finds its target Outfeed's data, on the volume that the job mounts."""
     metadata = run.target.metadata
     return f"{OUTFEED_DATA}/outfeed/{metadata.namespace}.{metadata.name}"
 

@@ -25,17 +25,26 @@ CONFIGURATION = {
     BLOCK_MANAGER: BLOCK_MANAGER_PORT,
 }
 IPV6 = {"spark.kubernetes.driver.service.ipFamilies": "IPv6"}
-"""A driver listens only on its pod's first address, but Spark asks for an IPv4 Service by default."""
+"""The Spark setting for IPv6 clusters.
+
+A driver listens only on its pod's first address, but Spark asks for an IPv4 Service by default.
+"""
 OVERHEAD_RULES = frozenset(
     {"spark.driver.minMemoryOverhead", "spark.driver.memoryOverheadFactor", "spark.kubernetes.memoryOverheadFactor"}
 )
-"""The settings of a user that a fixed overhead would override."""
+"""The Spark properties with which a user can control the driver's memory overhead.
+
+If the user sets one of them, the operator does not set a fixed overhead, which would take precedence.
+"""
 SMALL_HEAP = 512 * MEBIBYTE
 SMALL_DRIVER_OVERHEAD = 512 * MEBIBYTE
 SMALL_MESSAGE_LIMIT = 16 * MEBIBYTE
 RETRY_SECONDS = 30
 SUBMISSION_RETRIES, SUBMISSION_RETRY_SECONDS = 3, 20
-"""Retries for creating the driver, which fails while the Spark operator itself is starting, for example."""
+"""The number of retries for creating the driver, and the seconds between them.
+
+Creation fails, for example, while the Spark operator itself is starting.
+"""
 
 
 def spark_application(run: SparkRun, settings: Settings) -> Body:
@@ -106,7 +115,11 @@ def _restart_policy(spec: CompactionSpec) -> Body:
 
 
 def _is_small(run: SparkRun, part: SparkDriver | SparkExecutor) -> bool:
-    """Return whether a pod has no size of its own, and does the work that `make bench-archive-memory` measures."""
+    """Return whether a Spark driver or executor can use a smaller default heap.
+
+    That is the case for a job that archives a single Store with a small message size limit, if the user has set neither
+    the memory nor more than one core. `make bench-archive-memory` measures the memory use of this case.
+    """
     if run.compaction.spec.job is not Job.ARCHIVE or run.additional_stores or not isinstance(run.target, Store):
         return False
     has_size = "memory" in part.model_fields_set or part.cores > 1

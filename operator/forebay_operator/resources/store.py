@@ -36,8 +36,8 @@ def store_objects(store: Store, settings: Settings, *, monitoring: bool) -> list
     """
     listeners = [grpc_listener(store), *user_listeners(store), health_listener(store)]
     external = store.spec.external_service
-    exposed = [each for each in listeners if external and each.name in (external.listeners or ENCRYPTED)]
-    listeners = [_on_external_service(store, each) if each in exposed else each for each in listeners]
+    exposed = [item for item in listeners if external and item.name in (external.listeners or ENCRYPTED)]
+    listeners = [_on_external_service(store, item) if item in exposed else item for item in listeners]
     memory = store.spec.memory.limit
     # Request the full limit: a pod that exceeds its request is evicted first under memory pressure.
     resources = with_memory(settings.service.resources, memory, memory)
@@ -66,18 +66,25 @@ def store_objects(store: Store, settings: Settings, *, monitoring: bool) -> list
 
 
 def store_leftovers(store: Store) -> list[tuple[Kind, str]]:
-    """Return the external Service for deletion if the spec has none."""
+    """Return the kinds and names of the objects that a Store no longer needs, and that should be deleted.
+
+    That is the Service for clients outside the cluster, if the spec does not ask for one.
+    """
     return [] if store.spec.external_service else [(SERVICE, ServiceNames.of(store).external)]
 
 
 def user_listeners(store: Store) -> list[Listener]:
-    """Return the listeners for StoreUsers, which admit the same callers as gRPC, and the relay behind them."""
+    """Return the ports on which StoreUsers log in to a Store, such as those for AMQP and MQTT.
+
+    The NetworkPolicy opens them to the same clients as the gRPC port. With mirrors, the result also has the port on
+    which the Store's pods relay client connections to each other.
+    """
     configured = store.spec.listeners
     # Failed logins are limited by client address.
     like_grpc = replace(grpc_listener(store), checks_addresses=True)
     listeners = [
-        replace(like_grpc, name=name, port=each.port, application=_application(name, each))
-        for name, each in configured.user_listeners.items()
+        replace(like_grpc, name=name, port=item.port, application=_application(name, item))
+        for name, item in configured.user_listeners.items()
     ]
     if listeners and store.spec.mirrors:
         own_pods = {"podSelector": {"matchLabels": selector(store, ServiceNames.of(store).role)}}

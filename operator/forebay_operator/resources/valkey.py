@@ -34,7 +34,7 @@ PORT_NAMES = {Transport.PLAIN: "valkey", Transport.TLS: "tls"}
 PROXY_MEMORY_REQUEST = 64 * MEBIBYTE
 PROXY_MEMORY_LIMIT = 256 * MEBIBYTE
 GRACE_SECONDS = 60
-"""Time for the server to flush its data and exit."""
+"""Termination grace period in seconds, in which the Valkey flushes its data and exits."""
 
 
 def valkey_objects(
@@ -55,7 +55,7 @@ def valkey_objects(
         ports.append(service_port(PORT_NAMES[Transport.TLS], VALKEY_TLS_PORT, PASS_THROUGH))
     return [
         service(spill, ROLE, name, ports),
-        network_policy(spill, ROLE, name, [ingress_rule(each["port"], MANAGED_PODS) for each in ports]),
+        network_policy(spill, ROLE, name, [ingress_rule(port["port"], MANAGED_PODS) for port in ports]),
         valkey_set(spill, spill.spec.managed, password_hash, settings, transports),
     ]
 
@@ -87,7 +87,7 @@ def valkey_set(
 
 
 def process(spill: Spill, managed: ManagedSpill, settings: Settings) -> ContainerSpec:
-    """Describe the Valkey container."""
+    """Return the spec of the container that runs the Valkey server of a managed Spill."""
     secret = SpillNames.of(spill).valkey
     return ContainerSpec(
         name=ROLE,
@@ -104,7 +104,7 @@ def process(spill: Spill, managed: ManagedSpill, settings: Settings) -> Containe
 
 
 def tls_proxy(spill: Spill, settings: Settings) -> ContainerSpec:
-    """Describe the container that terminates TLS. It has Forebay's image, whatever the server's is."""
+    """Describe the container that terminates TLS. It always uses Forebay's image, even if the Valkey has another."""
     name = PORT_NAMES[Transport.TLS]
     files = {key: key for key in (CHAIN, KEY, AUTHORITIES)}
     return ContainerSpec(
@@ -119,7 +119,7 @@ def tls_proxy(spill: Spill, settings: Settings) -> ContainerSpec:
 
 
 def serves(pod: Body, transport: Transport) -> bool:
-    """Return whether a Valkey pod has the port of a transport."""
+    """Return whether a Valkey pod has a container port for the given connection type, plain or TLS."""
     ports = (port["name"] for container in pod["spec"]["containers"] for port in container.get("ports", ()))
     return PORT_NAMES[transport] in ports
 
@@ -141,10 +141,10 @@ def command(spill: Spill, managed: ManagedSpill) -> tuple[str, ...]:
 
 
 def resources(managed: ManagedSpill, wanted: Body) -> Body:
-    """Return requests and limits.
+    """Return the Kubernetes resource requests and limits for the Valkey container of a managed Spill.
 
-    Besides its data, the server needs memory for itself and its clients, and for pages that change while it rewrites
-    the append-only file.
+    They allow more memory than the data needs. The extra memory covers the server itself, its client connections, and
+    the pages that are copied while it rewrites the append-only file.
     """
     own = 64 * MEBIBYTE
     return with_memory(wanted, managed.memory * 5 // 4 + own, managed.memory * 2 + own)

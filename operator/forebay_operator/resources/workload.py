@@ -55,11 +55,12 @@ def claim(stateful_set: str, ordinal: int) -> str:
 
 
 def disruption_budget(owner: Resource, role: str, name: str) -> Body:
-    """Build a budget that allows one eviction at a time, and always that of an unready pod.
+    """Build a PodDisruptionBudget that allows one eviction at a time. Unready pods can always be evicted.
 
-    A pod of a Store with mirrors is ready only while it is in sync, so a drain waits for replication to catch up. With
-    one pod, a stricter budget would block every drain and protect nothing: an eviction shuts a pod down as gracefully
-    as a rollout, and unsent data stays on its volume.
+    In a Store with mirrors, a pod is ready only while it is in sync, so a node drain waits for replication to catch up.
+
+    A service with a single pod can be evicted too. A stricter budget would block every drain and protect nothing,
+    because an eviction shuts the pod down gracefully, and unsent data stays on its volume.
     """
     spec = {
         "maxUnavailable": 1,

@@ -1,4 +1,7 @@
-"""Selects the resources of other namespaces that enter a Store's configuration."""
+"""Decides which queues, exchanges, users and policies from other namespaces a Store accepts.
+
+The decision follows the Store's `spec.grants`.
+"""
 
 import json
 from collections import Counter
@@ -18,7 +21,11 @@ from forebay_operator.teams.confinement import confined, formerly_served, is_sus
 
 USER = "StoreUser"
 SPEC_BYTES = 2048
-"""Average size of a namespace's specs, so that it cannot fill the configuration of the others."""
+"""Average size in bytes that a Store allows for the spec of each resource from another namespace.
+
+Multiplied by the number of resources that the namespace may have, it limits how much of the Store's configuration one
+namespace can fill.
+"""
 MAX_NAME_LENGTH = 253
 PASSWORD_FIELDS = ("passwordFrom", "passwordHashFrom", "secondPasswordFrom")
 _REWRITTEN = ("storeRef", *PASSWORD_FIELDS, "certificateName")
@@ -32,18 +39,25 @@ def not_granted(child: Body, field: str = "storeRef") -> NotGrantedError:
 
 
 class Candidate(NamedTuple):
-    """A resource that is confined to its grant. It is kept until either changes, because confining is slow."""
+    """A resource from another namespace, restricted to what the Store's `spec.grants` allows that namespace.
+
+    Computing this is slow, so it is cached until the resource or the grant changes.
+    """
 
     child: Body
     grant: Grant
     body: Body
-    """As it enters the configuration."""
+    """The restricted manifest, which is included in the Store's configuration if the resource is accepted."""
     keys: tuple[tuple[str, ...], ...]
     size: int
 
     @classmethod
     def of(cls, child: Body, grant: Grant) -> "Candidate":
-        """Confine a resource. Raises `ReconcileError`."""
+        """Prepare a resource from another namespace for a Store's configuration.
+
+        The resource is restricted to what `grant`, its namespace's entry in the Store's `spec.grants`, allows. Raises
+        `ReconcileError` if it exceeds the grant or is invalid.
+        """
         if is_paused(child):
             raise NotGrantedError(f"only the Store's namespace can pause resources; remove {PAUSED_ANNOTATION}")
         if (excess := len(configured_name(child)) - MAX_NAME_LENGTH) > 0:
@@ -55,10 +69,10 @@ class Candidate(NamedTuple):
 
 
 class Admission:
-    """The outcome for all children of one Store.
+    """Decides which queues, exchanges, users and policies are included in a Store's configuration.
 
-    A user that is not admitted loses its access. A queue or exchange that was admitted once stays in the configuration
-    until it is deleted, because the Store would detach its data and purge it later.
+    A user that is rejected loses its access. A queue or exchange that was accepted once stays in the configuration
+    until its resource is deleted. If it were left out, the Store would stop serving its data and eventually delete it.
     """
 
     def __init__(
@@ -69,35 +83,43 @@ class Admission:
         listed: Collection[str],
         earlier: "Admission | None" = None,
     ) -> None:
-        """`stored` are the manifests that were admitted before, or None if there is no record of that.
+        """Accept or reject each of the Store's resources in `children`.
 
-        `children` is complete for the `listed` namespaces. Those that `earlier` has seen are not confined again.
+        `children` must contain all resources of the namespaces in `listed`. `stored` are the manifests that were
+        accepted before, or None if they are unknown. For unchanged resources, the results of the `earlier` decision are
+        reused.
         """
-        self.children = [each for each in children if not is_foreign(each)]
-        """The resources to configure. Users are still in their own namespaces, where their Secrets are."""
+        self.children = [child for child in children if not is_foreign(child)]
+        """The resources to include in the Store's configuration.
+
+        Users from other namespaces are not yet moved to the Store's namespace, because their Secrets are in their own.
+        """
         self.issues: dict[Identity, ResourceIssue] = {}
         self._suspended: list[str] = []
         known = earlier._grants if earlier else {}
         self._grants: dict[str, Grant] = {
-            each.namespace: known[each.namespace] if known.get(each.namespace) == each else each for each in grants
+            item.namespace: known[item.namespace] if known.get(item.namespace) == item else item for item in grants
         }
         self._listed = listed
         self._earlier_candidates = earlier._candidates if earlier else {}
         self._candidates: dict[str, Candidate] = {}
-        """By UID."""
-        self._taken = {key for each in self.children for key in _keys(each)}
-        foreign = [each for each in children if is_foreign(each)]
+        """A cache of the resources after they were restricted to what their namespace may use, by UID.
+
+        The next `Admission` of the same Store reuses it.
+        """
+        self._taken = {key for child in self.children for key in _keys(child)}
+        foreign = [child for child in children if is_foreign(child)]
         uids = set(map(_uid, foreign))
         previous = {
-            _uid(each): each for each in stored or () if _uid(each) in uids or home_namespace(each) not in listed
+            _uid(body): body for body in stored or () if _uid(body) in uids or home_namespace(body) not in listed
         }
         self._counts = Counter(map(home_namespace, previous.values()))
         self._sizes = Counter[str]()
-        self._stored_sizes = {uid: _size(each) for uid, each in previous.items()}
+        self._stored_sizes = {uid: _size(body) for uid, body in previous.items()}
         for uid, manifest in previous.items():
             self._sizes[home_namespace(manifest)] += self._stored_sizes[uid]
-        # A name stays with the resource that has it.
-        self._holders = {key: uid for uid, each in previous.items() for key in _keys(each)}
+        # A name stays with the resource that had it in the stored configuration.
+        self._holders = {key: uid for uid, body in previous.items() for key in _keys(body)}
         for child in sorted(foreign, key=_seniority):
             self._decide(child, previous.pop(_uid(child), None))
         for manifest in previous.values():
@@ -111,7 +133,11 @@ class Admission:
 
     @property
     def warnings(self) -> list[ResourceIssue]:
-        """The warnings for the Store."""
+        """The warnings to show in the Store's status about resources from other namespaces.
+
+        They name the resources that were suspended because their namespace lost its permission, and the namespaces that
+        the operator cannot read.
+        """
         message = f"suspended, with their messages: {join_names(self._suspended)}; restore spec.grants, or delete them"
         found = [ResourceIssue("GrantRevoked", message)] if self._suspended else []
         if self._unreadable:
@@ -150,7 +176,11 @@ class Admission:
         return candidate
 
     def _charge(self, grant: Grant, count: int, size: int) -> None:
-        """Refuse only growth, so that a lower limit stops nothing that runs."""
+        """Add `count` resources and `size` bytes of specs to what a namespace uses in the Store.
+
+        The addition is refused if it exceeds the limits in `grant`, the namespace's entry in the Store's `spec.grants`.
+        Only growth is refused, so lowering a limit does not affect existing resources.
+        """
         namespace, limit = grant.namespace, grant.max_resources
         if (count and self._counts[namespace] >= limit) or size > max(0, limit * SPEC_BYTES - self._sizes[namespace]):
             problem = f"the grant allows {limit} resources with {limit * SPEC_BYTES:,} bytes of specs"
@@ -159,7 +189,11 @@ class Admission:
         self._sizes[namespace] += size
 
     def _retain(self, manifest: Body) -> str:
-        """Keep a queue or exchange as far as its grant still allows, and describe that."""
+        """Keep the previously accepted version of a queue or exchange in the Store's configuration.
+
+        If its namespace may no longer use it, it is kept in a suspended form, which moves no messages. Return a phrase
+        that tells the user what happened, to append to an error message.
+        """
         if manifest["kind"] == USER or not self._taken.isdisjoint(_keys(manifest)):
             return ""
         kept = retained(manifest, self._grants.get(home_namespace(manifest)))
@@ -175,7 +209,10 @@ class Admission:
 
 
 def _keys(body: Body) -> tuple[tuple[str, ...], ...]:
-    """Return the names that must be unique in a Store: that of the resource, and the one that clients use."""
+    """Return the keys by which name collisions between a Store's resources are detected.
+
+    One key has the resource's name in the configuration. The other has the name that clients use, if there is one.
+    """
     kind, spec = body["kind"], body["spec"]
     if kind not in NAME_FIELDS:  # Clients know a StoreImport by no name.
         return ((kind, configured_name(body)),)

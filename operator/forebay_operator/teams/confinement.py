@@ -1,4 +1,7 @@
-"""Confines one queue, exchange, user or policy to a grant."""
+"""Restricts a queue, exchange, user or policy from another namespace to what the Store allows.
+
+The limits for each namespace are an entry of the Store's `spec.grants`, called a grant.
+"""
 
 from collections.abc import Sequence
 from contextlib import suppress
@@ -17,23 +20,37 @@ from forebay_operator.team_names import is_foreign, team_login
 from forebay_operator.teams.patterns import ALL, covers, describe, narrowed
 
 TOPIC = "amq.topic"
-"""The exchange that all namespaces of a virtual host share. Its routing keys are the addresses."""
+"""The name of the built-in topic exchange, which all Kubernetes namespaces in a virtual host share.
+
+Access to it is therefore granted by routing key, and not by the exchange's name.
+"""
 NOWHERE = "amq.suspended"
-"""An exchange that nobody can create. A queue retains the dead letters that are meant for it."""
+"""The name of an exchange that can never exist.
+
+It replaces the dead-letter exchange of a queue whose namespace has lost access to the Store. With no exchange to send
+them to, the queue keeps its dead letters, or moves them to `amq.set-aside` if its strategy is `AtMostOnce`.
+"""
 ACTIVE_FIELDS = frozenset(
     {
         "bindings",
         "exchangeBindings",
         "alternateExchange",
         "deadLetterKey",
-        *(each.field for each in SETTINGS if each.moves_messages),
+        *(setting.field for setting in SETTINGS if setting.moves_messages),
     }
 )
-"""Fields that move or drop messages without a client."""
+"""The spec fields that make the Store move or drop messages on its own, such as bindings.
+
+They are removed to suspend a resource whose namespace may no longer use the Store.
+"""
 
 
 def confined(child: Body, grant: Grant) -> Body:
-    """Return a resource with explicit names and no more than the granted permissions. Raises `ReconcileError`."""
+    """Restrict a resource from another namespace to what the Store allows that namespace (`grant`).
+
+    The returned manifest spells out names that were left to defaults, and has no permissions beyond the grant. Raises
+    `ReconcileError` if the resource is invalid or exceeds the grant.
+    """
     reading = read_object(child, lenient=True)
     resource = reading.resource
     if isinstance(resource, StoreQueue):
@@ -53,17 +70,22 @@ def confined(child: Body, grant: Grant) -> Body:
 
 
 def suspended(manifest: Body) -> Body:
-    """Return a confined queue, exchange or policy that keeps all messages, and neither fetches nor forwards any."""
+    """Return the manifest of a queue, exchange or policy without the fields that move or drop messages.
+
+    This "suspended" form is used after a namespace has lost its permission to use the Store. All messages are kept, and
+    none are fetched or forwarded.
+    """
     spec = {name: value for name, value in manifest["spec"].items() if name not in ACTIVE_FIELDS}
     if manifest["kind"] == "StorePolicy":
-        spec["priority"] = MIN_PRIORITY  # Its names may be another team's now.
+        spec["priority"] = MIN_PRIORITY  # The names that it matches may now belong to another team.
     return manifest | {"spec": spec | ({"deadLetter": {"exchange": NOWHERE}} if "deadLetter" in spec else {})}
 
 
 def formerly_served(child: Body) -> Body | None:
-    """Return the suspended form of a queue whose status, which only the operator writes, shows that the Store had it.
+    """Build a manifest that preserves a queue's data, if the queue's status shows that the Store once ran it.
 
-    The rest of its spec may never have been admitted, so only the immutable fields are kept.
+    The status can be trusted, because only the operator writes it. The current spec may never have been approved, so
+    only its immutable fields are kept, and the queue moves no messages. Return None for any other resource.
     """
     if child["kind"] != "StoreQueue" or "ready" not in child.get("status", {}):
         return None
@@ -73,14 +95,22 @@ def formerly_served(child: Body) -> Body | None:
 
 
 def is_suspended(manifest: Body) -> bool:
-    """Return whether a stored queue or exchange is suspended. A confined one states its bindings, even if empty."""
+    """Return whether a manifest in a Store's configuration has been stripped of the fields that move messages.
+
+    This test is reliable because an active queue or exchange always has the field `bindings` there, even if it is
+    empty.
+    """
     if manifest["kind"] == "StorePolicy" and manifest["spec"].get("priority") != MIN_PRIORITY:
         return False
     return ACTIVE_FIELDS.isdisjoint(manifest["spec"])
 
 
 def retained(manifest: Body, grant: Grant | None) -> Body:
-    """Return a stored queue or exchange, suspended unless the grant covers it. Only its resource can resume it."""
+    """Return the form in which a previously accepted queue or exchange stays in a Store's configuration.
+
+    If its namespace's `grant` still allows it, it keeps working. Otherwise it is suspended: it keeps its messages but
+    moves none. It then stays suspended until its resource is accepted again.
+    """
     if grant and not is_suspended(manifest):
         with suppress(ReconcileError):
             return confined(manifest, grant)
@@ -137,13 +167,15 @@ def _exchange(exchange: StoreExchange, grant: Grant) -> Body:
     _require("spec.exchangeName" if exchange.spec.exchange_name else "metadata.name", name, grant.names)
     if alternate := exchange.spec.alternate_exchange:
         _require("spec.alternateExchange", alternate, grant.names + grant.write)
-    return {"exchangeName": name, "exchangeBindings": [each.given() for each in exchange.spec.exchange_bindings]}
+    return {"exchangeName": name, "exchangeBindings": [item.given() for item in exchange.spec.exchange_bindings]}
 
 
 def _check_destination(resource: StoreQueue | StoreExchange, grant: Grant) -> None:
     _require_host("spec.virtualHost", resource.spec.virtual_host, grant)
-    for each in resource.spec.exchange_bindings:
-        field, name = ("routingKey", each.routing_key) if each.exchange == TOPIC else ("exchange", each.exchange)
+    for binding in resource.spec.exchange_bindings:
+        field, name = (
+            ("routingKey", binding.routing_key) if binding.exchange == TOPIC else ("exchange", binding.exchange)
+        )
         _require(f"spec.exchangeBindings.{field}", name, grant.names + grant.read)
 
 
@@ -154,11 +186,11 @@ def _user(user: StoreUser, grant: Grant) -> Body:
             raise NotGrantedError(f"spec.{field}: is reserved for the Store's namespace; remove it")
     if user.spec.tags and ALL not in grant.names:
         raise NotGrantedError("spec.tags: apply to a whole virtual host, which is not granted; remove them")
-    if user.spec.rabbitmq_tags and any(each in STORE_WIDE_TAGS for each in user.spec.tags):
+    if user.spec.rabbitmq_tags and any(tag in STORE_WIDE_TAGS for tag in user.spec.tags):
         raise NotGrantedError("spec.rabbitmqTags: extends these tags to all virtual hosts; remove it")
     return {
         "username": team_login(user.metadata.namespace, user.username),
-        "permissions": [_permission(each, grant) for each in user.spec.permissions],
+        "permissions": [_permission(item, grant) for item in user.spec.permissions],
     }
 
 
@@ -167,7 +199,7 @@ def _permission(wanted: Permission, grant: Grant) -> Body:
     if ALL in grant.names:
         return wanted.given()
     writable, readable = grant.names + grant.write, grant.names + grant.read
-    topics = {each.exchange: each for each in wanted.topics}
+    topics = {topic.exchange: topic for topic in wanted.topics}
     keys = topics.pop(TOPIC, TopicPermission(exchange=TOPIC, write=".*", read=".*"))
     addresses = {
         "exchange": TOPIC,
@@ -179,8 +211,8 @@ def _permission(wanted: Permission, grant: Grant) -> Body:
         "configure": _narrowed("configure", wanted.configure, grant.names),
         "write": _narrowed("write", wanted.write, (*writable, TOPIC)),
         "read": _narrowed("read", wanted.read, (*readable, TOPIC)),
-        "topics": [addresses, *(each.given() for each in topics.values())],
-    } | ({"mqtt": [each.given() for each in wanted.mqtt]} if wanted.mqtt else {})
+        "topics": [addresses, *(topic.given() for topic in topics.values())],
+    } | ({"mqtt": [rule.given() for rule in wanted.mqtt]} if wanted.mqtt else {})
 
 
 def _narrowed(field: str, expression: str, granted: Sequence[str]) -> str:

@@ -1,4 +1,8 @@
-"""Sets of names, each written as a name or as a prefix and `*`. Unlike regular expressions, they can be intersected."""
+"""Name patterns that say which queues and exchanges another namespace may use in a Store.
+
+A pattern is an exact name, or a prefix followed by `*`. Unlike regular expressions, such patterns are easy to
+intersect.
+"""
 
 import re
 from collections.abc import Sequence
@@ -10,13 +14,17 @@ _ALTERNATIVE = re.compile(r"\^((?:[-\w]|\\[-.]|\[\.\])*)(\$|\.\*\$?)?", re.ASCII
 
 
 def narrowed(expression: str, granted: Sequence[str]) -> str:
-    """Return a regular expression for the granted names that `expression` matches. Raises `ValueError`."""
+    """Restrict a user's permission to the name patterns that are `granted` to its namespace.
+
+    `expression` is the permission's regular expression. The result is a regular expression for the names that both
+    allow. Raises `ValueError`.
+    """
     if not expression or ALL in granted:
         return expression
     common: list[str] = []
     for alternative in expression.split("|"):
         wanted = _parse(alternative)
-        found = [wanted] if covers(granted, wanted) else [each for each in granted if covers([wanted], each)]
+        found = [wanted] if covers(granted, wanted) else [name for name in granted if covers([wanted], name)]
         if not found and wanted != ALL:
             raise ValueError(f"{alternative!r} matches no granted name; use {describe(granted)}")
         common += found
@@ -24,7 +32,10 @@ def narrowed(expression: str, granted: Sequence[str]) -> str:
 
 
 def describe(patterns: Sequence[str]) -> str:
-    """Return the end of a remedy that starts with "use"."""
+    """Return the end of an error message about a name that a namespace may not use in a Store.
+
+    It lists the allowed name patterns, and suggests asking the Store's owner for more.
+    """
     return f"{', '.join(patterns) or 'none'}, or ask the Store's owner for more"
 
 

@@ -14,11 +14,11 @@ from forebay_operator.compactions.continuous import STATUS_PORT, DriverReport, m
 from forebay_operator.pods.driver_client import DriverError, fetch_progress
 
 StoreQueues = Callable[[str, str], Sequence[QueueStatus]]
-"""Returns the latest status of a Store's queues, given its namespace and name."""
+"""A function that returns the latest status of a Store's queues, given the Store's namespace and name."""
 
 
 class Driver(NamedTuple):
-    """The running driver pod of a run."""
+    """The running Spark driver pod of a Compaction's run."""
 
     run: str
     ip: str
@@ -26,15 +26,18 @@ class Driver(NamedTuple):
 
 @dataclass(frozen=True)
 class ArchiveState:
-    """What is known of one continuous archive."""
+    """The last known progress and driver report of one continuous archive."""
 
     progress: ArchiveProgress
     report: DriverReport | None = None
-    """None while no driver is running."""
+    """The result of polling the Spark driver, or None while no driver is running."""
 
 
 class ArchiveMonitor:
-    """Builds the state of a continuous archive from its driver, its Stores and its previous state."""
+    """Tracks the progress of a Spark job that continuously archives queues.
+
+    It combines the Spark driver's status, the queue statuses from the Stores, and the result of the previous poll.
+    """
 
     def __init__(self, queues: StoreQueues, now: Callable[[], datetime]) -> None:
         self.fetch: Callable[[Address], Awaitable[ArchiveProgress]] = fetch_progress
@@ -49,9 +52,10 @@ class ArchiveMonitor:
         driver: Driver | None,
         previous: ArchiveState | None,
     ) -> ArchiveState:
-        """Return the current state. Without a `previous` one, as after a restart, the status supplies it.
+        """Poll the driver and return the archive's current state.
 
-        `namespace` is that of the Stores.
+        If `previous` is None, as after a restart, the Compaction's status supplies it. `namespace` is that of the
+        Stores.
         """
         if previous is None:
             recorded = compaction.get("status", {}).get("archive", {})

@@ -58,7 +58,10 @@ from forebay_operator.settings import Settings
 from forebay_operator.workers import Outcome
 
 SpillViews = Callable[[str, str], Sequence[PodView]]
-"""Returns the latest views of the pods that use a Spill, given its namespace and name."""
+"""A function that takes a Spill's namespace and name.
+
+It returns the latest statuses of the service pods that use that Spill.
+"""
 TARGET_KINDS = {TargetKind.SPILL: SPILL, TargetKind.OUTFEED: OUTFEED, TargetKind.STORE: STORE}
 
 log = structlog.stdlib.get_logger(__name__)
@@ -66,11 +69,11 @@ log = structlog.stdlib.get_logger(__name__)
 
 @dataclass(frozen=True)
 class CompactionTarget:
-    """The resource that a run works on."""
+    """The Spill, Outfeed or Store that a Compaction's run works on."""
 
     resource: Spill | Outfeed | Store
     services: Sequence[Mapping[str, str]] = ()
-    """The services that use the target, if it is a Spill."""
+    """The services that keep data in the Spill that the Compaction works on. Empty for a Store or an Outfeed."""
     additional_stores: Sequence[Store] = ()
 
 
@@ -80,7 +83,7 @@ class ObservedCompaction:
 
     compaction: Body
     spec: CompactionSpec | None = None
-    """None until the spec has been validated."""
+    """The Compaction's spec, or None until it has been validated."""
     runs: list[Run] = field(default_factory=list)
     lingering: bool = False
     waiting: set[str] = field(default_factory=set)
@@ -93,20 +96,23 @@ class ObservedCompaction:
     executor_wait: ExecutorWait = field(default_factory=ExecutorWait)
     lost_node: ResourceIssue | None = None
     archive: ArchiveState | None = None
-    """None unless it is a continuous archive."""
+    """The state of the continuous archive, or None for any other kind of Compaction."""
     is_granted: bool = False
-    """Whether a Store of another namespace was found to grant the queues."""
+    """Whether the target is a Store in another namespace that allows this namespace to use the job's queues."""
     watch: SpillWatch = field(default_factory=SpillWatch)
 
     @property
     def visible_namespace(self) -> str:
-        """The namespace whose queue depths may be shown and compared with the threshold; empty for none."""
+        """The namespace of the Compaction's target, or an empty string if the Compaction has no access to it.
+
+        Queue depths are looked up in this namespace, so a Compaction without access does not get to see them.
+        """
         target = referenced_namespace(self.compaction, "targetRef")
         return target if self.is_granted or target == self.compaction["metadata"]["namespace"] else ""
 
     @property
     def progress(self) -> CompactionProgress:
-        """The run information for the status."""
+        """The state of the Compaction's runs, from which its status is built."""
         archive = self.archive.progress if self.archive else None
         report = self.archive.report if self.archive and self.driver else None
         return CompactionProgress(
@@ -145,13 +151,17 @@ class CompactionReconciler:
         observed = ObservedCompaction(body, runs=recorded_runs(body))
         if (previous := self.states.get(key)) and previous.compaction["metadata"]["uid"] == body["metadata"]["uid"]:
             observed.archive, observed.executor_wait = previous.archive, previous.executor_wait
-            # Another spec, such as a newer image, may pack what the last run has left.
+            # Keep the watch only for the same spec: a new one, such as a newer image, may pack what the last run left.
             if previous.compaction["metadata"]["generation"] == body["metadata"]["generation"]:
                 observed.watch = previous.watch
         return await self._present(key, observed, depth)
 
     async def _absent(self, key: Key, body: Body | None) -> Outcome:
-        """Handle a deleted or paused Compaction. Kubernetes garbage-collects the runs of a deleted one."""
+        """Handle a Compaction that is deleted or paused.
+
+        For a deleted Compaction, the operator drops its cached state, and Kubernetes deletes the Spark jobs. A paused
+        Compaction gets the Paused condition.
+        """
         if body is None:
             self._context.forget(key)
             self.counts.pop(key, None)
@@ -211,10 +221,10 @@ class CompactionReconciler:
         objects: RunObjects,
         depth: Depth,
     ) -> None:
-        """End and start runs as decided. If a run cannot start, its scheduled time stays due."""
+        """End and start runs as `decision` says. If a run cannot start, its scheduled time stays due."""
         for run, state, message in decision.ends:
             ended = replace(run, state=state, message=message, ended=self._context.now())
-            observed.runs = [ended if each.name == run.name else each for each in observed.runs]
+            observed.runs = [ended if other.name == run.name else other for other in observed.runs]
         try:
             check_engine(compaction, self._context.settings, has_spark_operator=objects.has_spark_operator)
             target = await find_target(self._context, compaction)
@@ -254,12 +264,15 @@ class CompactionReconciler:
         try:
             await self._context.objects.ensure(spark_policy(compaction, self._context.settings), depth)
         except NameTakenError:
-            # The other runs had no policy before 0.8.0, so their users may have written one with this name.
+            # Runs without credentials had no NetworkPolicy before 0.8.0, so users may have created one with this name.
             if has_credentials(compaction.spec):
                 raise
 
     async def _start(self, run: SparkRun) -> Run:
-        """Create a run's object, or adopt the one that an interrupted reconcile created."""
+        """Create the Job or SparkApplication for a Compaction run.
+
+        If an interrupted reconcile has already created it, use the existing object.
+        """
         compaction = run.compaction
         build = spark_application if compaction.spec.engine is Engine.SPARK_APPLICATION else spark_job
         body = build(run, self._context.settings)
@@ -275,14 +288,20 @@ class CompactionReconciler:
         return observe_run(created, (), None, self._context.now())
 
     async def _prune(self, observed: ObservedCompaction, objects: RunObjects) -> None:
-        """Delete the objects of finished runs, once the status has recorded their results."""
+        """Delete the Jobs and SparkApplications of finished runs that are no longer needed.
+
+        Call this after their results are saved in the Compaction's status.
+        """
         if observed.spec is None:
             return
         for body in objects.to_delete(observed.runs, prunable_runs(observed.spec, observed.runs)):
             await self._context.kube.delete(body, "Background")
 
     async def _observe(self, key: Key) -> Outcome:
-        """Check from cached state whether an action is due."""
+        """Check a Compaction against its cached state.
+
+        If a run has to be started or stopped, queue a full reconcile. Otherwise, only update the status.
+        """
         observed = self.states.get(key)
         if observed is None or observed.spec is None:
             return Outcome.OK
@@ -315,7 +334,10 @@ class CompactionReconciler:
         )
 
     def _spill_level(self, observed: ObservedCompaction, spec: CompactionSpec) -> int:
-        """Update the watch of the Spill, and return the bytes to compare with the threshold."""
+        """Return the size in bytes of the largest Spill backlog that the Compaction could shrink.
+
+        This size is compared with `spec.threshold`. The Spill's current memory usage is recorded in `observed.watch`.
+        """
         views = self._views(observed.visible_namespace, spec.target_ref.name)
         observed.watch.observe(combined_usage(view.spill_usage for view in views))
         last = next(iter(newest_first(observed.runs)), None)
@@ -325,7 +347,10 @@ class CompactionReconciler:
         return reducible_bytes(views, spec.limits, has_new_entries=observed.watch.has_new_entries(size or 0))
 
     def _levels(self, observed: ObservedCompaction, spec: CompactionSpec) -> tuple[int, int]:
-        """Return the bytes and the number of messages to compare with the threshold."""
+        """Return the backlog's size in bytes and in messages, to compare with a Compaction's `spec.threshold`.
+
+        For an archive job, these are the maximums over its queues. For a Spill, the message count is 0.
+        """
         if spec.archive is None:
             return self._spill_level(observed, spec), 0
         queues = [
@@ -334,7 +359,7 @@ class CompactionReconciler:
             for queue in self._queues(observed.visible_namespace, store)
             if queue.name in names
         ]
-        return max((queue.ready_bytes for queue in queues), default=0), max((each.ready for each in queues), default=0)
+        return max((queue.ready_bytes for queue in queues), default=0), max((q.ready for q in queues), default=0)
 
     async def _write_status(self, observed: ObservedCompaction) -> None:
         if observed.spec and observed.spec.is_continuous:
@@ -352,7 +377,7 @@ class CompactionReconciler:
 
 
 def dependencies(compaction: Compaction) -> list[Key]:
-    """Return the target, the user, and the Stores and queues to archive."""
+    """Return the resources that a Compaction depends on: its target, its user, and the Stores and queues to archive."""
     namespace = compaction.metadata.namespace
     target = compaction.spec.target_ref
     keys = [Key(target.kind.value, compaction.target_namespace, target.name)]
@@ -366,9 +391,10 @@ def dependencies(compaction: Compaction) -> list[Key]:
 def schedule_in(
     observed: ObservedCompaction, spec: CompactionSpec, now: datetime
 ) -> tuple[Schedule | None, datetime | None]:
-    """Return the active schedule and the time up to which it has been handled. Raises `ReconcileError`.
+    """Return a Compaction's cron schedule, and the time after which scheduled runs are still to be started.
 
-    A changed or resumed schedule starts now; that of a new resource starts at its creation.
+    For a new Compaction, that time is its creation. For a schedule that was just changed or resumed, it is now. Both
+    results are None if there is no active schedule. Raises `ReconcileError` if the schedule is invalid.
     """
     if spec.schedule is None or spec.suspend:
         return None, None
@@ -391,7 +417,10 @@ def due_times(runs: Sequence[Run]) -> list[datetime]:
 
 
 async def find_target(context: ReconcileContext, compaction: Compaction) -> CompactionTarget:
-    """Return a Compaction's target. Raises `ReconcileError` if it is missing or unused."""
+    """Return the Spill, Outfeed or Store that a Compaction works on.
+
+    Raises `ReconcileError` if it does not exist, or if it is a Spill that no service uses.
+    """
     if foreign_namespace(compaction):
         return CompactionTarget(await find_shared_store(context, compaction))
     kube = context.kube
@@ -411,14 +440,14 @@ async def find_target(context: ReconcileContext, compaction: Compaction) -> Comp
             remedy = "create it, or correct spec.archive.additionalStores"
             raise MissingError("TargetMissing", f"Store {min(absent)} does not exist; {remedy}")
         return CompactionTarget(parse_resource(body, Store), additional_stores=stores)
-    services = [each for each in body.get("status", {}).get("services", []) if DETACHED_AT not in each]
+    services = [entry for entry in body.get("status", {}).get("services", []) if DETACHED_AT not in entry]
     if not services:
         raise ReconcileError("TargetUnused", f"no service uses the Spill {wanted.name} yet; runs start when one does")
     return CompactionTarget(parse_resource(body, Spill), services)
 
 
 async def find_stores(kube: KubeClient, namespace: str, names: Iterable[str]) -> list[Store]:
-    """Return those of the named Stores that exist."""
+    """Return the named Stores, skipping any that do not exist."""
     bodies = [await kube.find(STORE, namespace, name) for name in names]
     return [parse_resource(body, Store) for body in bodies if body]
 

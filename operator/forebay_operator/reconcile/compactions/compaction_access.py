@@ -23,7 +23,7 @@ from forebay_operator.resources.spark_run import ROLE
 
 
 async def check_storage(context: ReconcileContext, compaction: Compaction) -> list[CaSource]:
-    """Return the private CA of the job's location. Raises `ReconcileError` if that or its credentials are unusable."""
+    """Check the job's storage location and credentials, and return its private CA, if any. Raises `ReconcileError`."""
     spec = compaction.spec
     if problem := location_problem(spec):
         raise ReconcileError("Invalid", problem)
@@ -35,13 +35,16 @@ async def check_storage(context: ReconcileContext, compaction: Compaction) -> li
 async def check_queues(
     context: ReconcileContext, compaction: Compaction, stores: Sequence[Store], served: StoreQueues
 ) -> None:
-    """Raise `MissingError` if a queue to archive does not exist, which a threshold would never reveal."""
+    """Raise `MissingError` if a queue that the Compaction should archive does not exist.
+
+    Without this check, a Compaction with a threshold would wait forever for the queue to fill, and report no error.
+    """
     if compaction.spec.archive is None:
         return
     queues = await context.kube.list_all(STORE_QUEUE, compaction.target_namespace)
     existing = {(referenced_name(queue, "storeRef"), _queue_name(queue)) for queue in queues}
-    for each in stores:
-        existing |= {(each.metadata.name, name) for name in await _team_queues(context, each)}
+    for target in stores:
+        existing |= {(target.metadata.name, name) for name in await _team_queues(context, target)}
     for store, names in compaction.spec.archived_queues.items():
         reported = served(compaction.target_namespace, store)
         existing |= {(store, queue.name) for queue in reported if queue.HasField("declaration")}
@@ -52,7 +55,7 @@ async def check_queues(
 
 
 async def _team_queues(context: ReconcileContext, store: Store) -> list[str]:
-    """Return the names of the queues that the namespaces with a grant have in a Store."""
+    """Return the names of a Store's queues that come from the other namespaces listed in its `spec.grants`."""
     reference = f"{store.metadata.namespace}/{store.metadata.name}"
     queues: list[Body] = []
     for namespace in filter(context.watches, {grant.namespace for grant in store.spec.grants}):
@@ -74,7 +77,7 @@ async def ensure_access(context: ReconcileContext, compaction: Compaction, targe
     if not (methods := called_methods(compaction.spec)):
         return
     if user := compaction.spec.user_ref:
-        [store] = (each for each in targets if isinstance(each, Store))
+        [store] = (target for target in targets if isinstance(target, Store))
         await check_user(context, compaction, user.name, store.spec.grants)
         return
     names = CompactionNames.of(compaction)
@@ -87,7 +90,10 @@ async def ensure_access(context: ReconcileContext, compaction: Compaction, targe
 async def ensure_certificate(
     context: ReconcileContext, compaction: Compaction, targets: Sequence[Outfeed | Store]
 ) -> None:
-    """Issue or renew the client certificate of a job, unless it has to use that of a StoreUser."""
+    """Issue or renew the client certificate of a Compaction's Spark job.
+
+    This does nothing if the job logs in as a StoreUser, because it then uses that user's certificate.
+    """
     if compaction.spec.user_ref or foreign_namespace(compaction):
         return
     names = CompactionNames.of(compaction)

@@ -1,7 +1,8 @@
-"""Checks a Compaction that runs as a StoreUser, as that of a team must.
+"""Checks a Compaction whose Store is in another namespace, or whose job logs in as a StoreUser.
 
-The Store enforces the user's permissions. These checks report a mistake before a pod starts, and keep what the
-operator knows of other queues out of a team's status.
+An `archive` or `replay` job needs such a login if the Store is in another namespace. The Store itself enforces the
+user's permissions. These checks only report mistakes before a pod starts, and keep information about queues that the
+namespace may not use out of the Compaction's status.
 """
 
 from collections.abc import Sequence
@@ -29,7 +30,10 @@ from forebay_operator.teams.patterns import describe
 
 
 async def find_shared_store(context: ReconcileContext, compaction: Compaction) -> Store:
-    """Return the target in another namespace. Raises `ReconcileError` unless it grants all queues of the job."""
+    """Return a Compaction's target Store, which is in another namespace.
+
+    Raises `ReconcileError` unless that Store grants this namespace access to all queues of the job.
+    """
     spec = compaction.spec
     body = None
     if context.settings.manages(compaction.target_namespace):
@@ -54,16 +58,20 @@ def _check_granted(queue: str, grant: Grant) -> None:
     host, name = split(queue)
     # `read` is not enough: an archive claims its queue, which locks out the consumers of the queue's owner.
     if host != grant.virtual_host or not covers(grant.names, name):
-        allowed = describe([qualify(grant.virtual_host, each) for each in grant.names])
+        allowed = describe([qualify(grant.virtual_host, granted) for granted in grant.names])
         raise NotGrantedError(f"spec.archive.queues: {queue!r} is not granted for archiving; use {allowed}")
 
 
 async def check_user(context: ReconcileContext, compaction: Compaction, name: str, grants: Sequence[Grant]) -> None:
-    """Raise `ReconcileError` unless a StoreUser belongs to the target, may do the job and has a certificate."""
+    """Check that a Compaction can run its job as the StoreUser `name`.
+
+    The user must belong to the target Store, have the permissions that the job needs, and have a certificate. Raises
+    `ReconcileError` otherwise.
+    """
     spec = compaction.spec
     namespace = compaction.metadata.namespace
     where = f"StoreUser {name} (spec.userRef)"
-    found = [each for each in await context.kube.list_all(STORE_USER, namespace) if name_of(each) == name]
+    found = [body for body in await context.kube.list_all(STORE_USER, namespace) if name_of(body) == name]
     if not found:
         raise MissingError("TargetMissing", f"{where} does not exist; create it")
     user = parse_resource(found[0], StoreUser)
@@ -75,7 +83,7 @@ async def check_user(context: ReconcileContext, compaction: Compaction, name: st
             confined(found[0], next(grant for grant in grants if grant.namespace == namespace))
         except ReconcileError as error:
             raise NotGrantedError(f"{where}: {error}") from error
-    if spec.replay and not any(each.write or each.mqtt for each in user.spec.permissions):
+    if spec.replay and not any(rule.write or rule.mqtt for rule in user.spec.permissions):
         raise ReconcileError("AccessDenied", f"{where} may not publish; add write to its spec.permissions")
     for queue in spec.archive.queues if spec.archive else ():
         if not _may_read(user, queue):
@@ -88,5 +96,5 @@ async def check_user(context: ReconcileContext, compaction: Compaction, name: st
 def _may_read(user: StoreUser, queue: str) -> bool:
     host, name = split(queue)
     return any(
-        each.virtual_host == host and each.read and re2.search(each.read, name) for each in user.spec.permissions
+        rule.virtual_host == host and rule.read and re2.search(rule.read, name) for rule in user.spec.permissions
     )

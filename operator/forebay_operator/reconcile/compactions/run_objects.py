@@ -28,16 +28,23 @@ class RunObjects:
     """The Kubernetes objects of a Compaction's runs."""
 
     objects: Sequence[Body]
-    """SparkApplications and Jobs."""
+    """The SparkApplications and Jobs of the runs."""
     pods: Sequence[Body]
     """Driver and executor pods, oldest first."""
     has_spark_operator: bool
     """Whether the SparkApplication CRD is installed."""
     lost: Sequence[Body] = ()
-    """Drivers on lost nodes, for which nothing waits. They are not in `pods`."""
+    """The Spark driver pods whose node has been unreachable for too long.
+
+    They are left out of `pods`, so that they do not block a new run.
+    """
 
     def without_lost_drivers(self, now: datetime) -> "RunObjects":
-        """Give up the drivers on lost nodes. They may still be running, so the job must fence its earlier runs."""
+        """Return a copy in which the Spark driver pods that `is_lost` has given up are moved from `pods` to `lost`.
+
+        A new run can then start while such a driver may still be running on its unreachable node. Use this only for a
+        job that locks out its earlier runs when it starts.
+        """
         lost = [pod for pod in self.pods if is_driver(pod) and pod_phase(pod) not in FINAL_PHASES and is_lost(pod, now)]
         return replace(self, pods=[pod for pod in self.pods if pod not in lost], lost=lost)
 
@@ -51,21 +58,24 @@ class RunObjects:
         deleted = [finalize_deleted(run, now) for run in known if run.name not in found]
         for pod in self.lost:
             run = found.get(run_name(pod))
-            # It has no deadline, and neither a Job nor the Spark operator replaces such a pod.
+            # A continuous run has no deadline, and neither a Job nor the Spark operator replaces such a pod.
             if run and run.trigger is Trigger.CONTINUOUS and not run.state.is_final:
                 message = f"its node {silent_node(pod, now)} was lost"
                 found[run.name] = replace(run, state=State.CANCELLED, ended=now, message=message)
         return [*found.values(), *deleted]
 
     def lingering(self, runs: Sequence[Run]) -> bool:
-        """Return whether a driver is still running although its run has ended."""
+        """Return whether a Spark driver pod is still active although its Compaction run is recorded as finished."""
         active = {run.name for run in runs if not run.state.is_final}
         return any(
             run_name(pod) not in active for pod in self.pods if is_driver(pod) and pod_phase(pod) not in FINAL_PHASES
         )
 
     def not_started(self, runs: Sequence[Run]) -> set[str]:
-        """Return the names of the active runs whose first attempt waits for its driver, or for its first executor."""
+        """Return the names of the unfinished runs that have not begun their work.
+
+        Such a run is in its first attempt, and is waiting for its Spark driver or its first executor.
+        """
         first_attempts = (run for run in runs if not run.state.is_final and run.attempts <= 1)
         return {run.name for run in first_attempts if self._is_waiting(run)}
 
@@ -74,9 +84,10 @@ class RunObjects:
         return next(filter(None, map(diagnose_pod, self.pending_pods(runs))), None)
 
     def lost_node(self, runs: Sequence[Run], now: datetime, *, waits_for_ended: bool) -> ResourceIssue | None:
-        """Report the drivers on lost nodes that hold up a run. Spark replaces a lost executor by itself.
+        """Return a problem to report if a run is blocked by a Spark driver pod on an unreachable node.
 
-        `waits_for_ended` is whether the next run also waits for the driver of one that has ended.
+        Executor pods are ignored, because Spark replaces them itself. If `waits_for_ended` is True, the drivers of runs
+        that have already ended count too, because the next run waits for them to exit.
         """
         active = {run.name for run in runs if not run.state.is_final}
         pods = [pod for pod in self.pods if waits_for_ended or run_name(pod) in active]
@@ -89,7 +100,10 @@ class RunObjects:
         return [pod for pod in self.pods if pod_phase(pod) == "Pending" and run_name(pod) in active]
 
     def waiting_jobs(self, runs: Sequence[Run]) -> list[tuple[Body, list[Body]]]:
-        """Return the Jobs of active runs that need a new pod, each with its earlier pods."""
+        """Return the Jobs of unfinished runs that are waiting for a new pod.
+
+        Each Job is paired with the list of its failed pods, which may be empty.
+        """
         active = {run.name for run in runs if not run.state.is_final} - set(map(run_name, self.lost))
         jobs = ((job, self._drivers(job)) for job in self.objects if job["kind"] == JOB.kind and name_of(job) in active)
         return [(job, pods) for job, pods in jobs if all(pod_phase(pod) == "Failed" for pod in pods)]
@@ -104,17 +118,21 @@ class RunObjects:
         return None
 
     def executor_wait(self, driver: Driver | None, before: ExecutorWait, now: datetime) -> ExecutorWait:
-        """Return for how long the running driver has lacked executors. That of a Job needs none."""
+        """Return how long the running driver has been without executors. The driver of a Job needs no executors."""
         if driver is None:
             return ExecutorWait()
-        specs = (each["spec"] for each in self.objects if each["kind"] != JOB.kind and name_of(each) == driver.run)
+        specs = (body["spec"] for body in self.objects if body["kind"] != JOB.kind and name_of(body) == driver.run)
         is_static = any(spec.get("sparkConf", {}).get(DYNAMIC_ALLOCATION, "").lower() != "true" for spec in specs)
         pods = (pod for pod in self.pods if run_name(pod) == driver.run and pod_phase(pod) not in FINAL_PHASES)
         executors = [pod for pod in pods if not is_driver(pod)]
         return before.updated(executors, now, is_static=is_static)
 
     def to_delete(self, known: Sequence[Run], prunable: Sequence[Run]) -> list[Body]:
-        """Return the objects of prunable runs and of runs that the operator ended."""
+        """Return the Jobs and SparkApplications to delete.
+
+        They belong to the old runs in `prunable`, or to runs that are still active after the operator marked them as
+        cancelled or overdue.
+        """
         records = {run.name: run for run in known}
         names = {run.name for run in prunable}
         return [
@@ -125,7 +143,7 @@ class RunObjects:
         pods = [pod for pod in self.pods if run_name(pod) == run.name]
         if executors := [pod for pod in pods if not is_driver(pod)]:
             return all(pod_phase(pod) == "Pending" for pod in executors)
-        # The state lags behind the driver.
+        # The run's state lags behind its driver pod, so check the pods too.
         return run.state in WAITING_STATES and all(pod_phase(pod) == "Pending" for pod in pods)
 
     def _drivers(self, body: Body) -> list[Body]:

@@ -1,4 +1,7 @@
-"""Stores a service's configuration and pushes it to the pods. Paused and blocked services take the same path."""
+"""Saves a service's configuration in Secrets, and sends it to the service's pods.
+
+This module is also used for services that are paused or blocked by an error.
+"""
 
 import asyncio
 from collections.abc import Collection, Mapping, Sequence
@@ -40,11 +43,14 @@ class Publication:
     revision: int
     views: Sequence[PodView]
     issues: Mapping[Identity, ResourceIssue] = field(default_factory=dict)
-    """Of the children whose changes do not fit."""
+    """The problems to report on child resources, by resource.
+
+    A child is listed if its changes were left out to keep the configuration within the size limit.
+    """
 
     @property
     def warnings(self) -> list[ResourceIssue]:
-        """The service's warning about those children."""
+        """A warning for the service that names the children whose changes were held back; empty if there are none."""
         names = join_names([f"{kind} {name}" for kind, _, name in sorted(self.issues)]) if self.issues else ""
         return [ResourceIssue(TOO_LARGE, f"there is no room for the changes of {names}")] if names else []
 
@@ -76,10 +82,11 @@ class ConfigPublisher:
         *,
         is_held: bool = False,
     ) -> Publication:
-        """Store the configuration if it changed, and push it to every pod that has an older revision.
+        """Save a configuration in Secrets if it has changed, and send it to every pod that has an older revision.
 
-        `is_held` says that it derives from the stored one. Raises `ConflictError` on a concurrent write, and
-        `ReconcileError` if it is too large even without the changes of its children.
+        `is_held` is True if `composition` was derived from the saved configuration instead of the current resources, as
+        for a paused service. Raises `ConflictError` on a concurrent write. Raises `ReconcileError` if the configuration
+        is too large even after the changes to child resources were left out.
         """
         views = await asyncio.gather(*(client.view(brief=True) for client in clients))
         is_outdated = any(view.revision > stored.revision for view in views)
@@ -98,7 +105,7 @@ class ConfigPublisher:
         # Only a pod that accepts no parts needs all manifests.
         needs_whole = not encoding.parts or any(view.reachable and view.parts is None for view in views)
         sent = result.composition.at(revision) if needs_whole else ConfigDocument(revision)
-        pushes = (push_if_outdated(*each, sent, encoding.parts) for each in zip(clients, views, strict=True))
+        pushes = (push_if_outdated(*pair, sent, encoding.parts) for pair in zip(clients, views, strict=True))
         issues = {}
         if result.held:
             problem = f"with this change, {result.excess}: {remedy(composition, support)}"
@@ -134,7 +141,7 @@ def _fit(
 def part_support(
     service: Service, stored: StoredConfig, pods: Sequence[Body], views: Collection[PodView], default_image: str
 ) -> PartSupport:
-    """Return whether a service's pods can start from parts. Those of releases before 0.5.0 cannot."""
+    """Return whether a service's pods can start from a configuration stored in parts. Releases before 0.5.0 cannot."""
     if not isinstance(service, Store):
         return PartSupport.NONE
     images = {name_of(pod): _image(pod) for pod in pods}
@@ -148,17 +155,17 @@ def part_support(
 
 def _image(pod: Body) -> str:
     containers = pod.get("spec", {}).get("containers", ())
-    return next((str(each["image"]) for each in containers if each["name"] == "store"), "")
+    return next((str(item["image"]) for item in containers if item["name"] == "store"), "")
 
 
 def _mounts_parts(pod: Body) -> bool:
-    return any(each["name"] == PARTS_VOLUME for each in pod.get("spec", {}).get("volumes", ()))
+    return any(volume["name"] == PARTS_VOLUME for volume in pod.get("spec", {}).get("volumes", ()))
 
 
 async def push_if_outdated(
     client: PodClient, view: PodView, document: ConfigDocument, parts: Sequence[Part]
 ) -> PodView:
-    """Push a configuration to a pod whose brief view shows an older one, and return the pod's full view."""
+    """Push a configuration to a pod if its `view` shows an older revision, and return the pod's full view."""
     if not view.reachable:
         return view
     if view.revision >= document.revision:
@@ -167,7 +174,7 @@ async def push_if_outdated(
 
 
 async def is_any_behind(clients: Sequence[PodClient], revision: int) -> bool:
-    """Return whether a pod that responds has an older revision."""
+    """Return whether any reachable pod has a revision older than `revision`."""
     views = await asyncio.gather(*(client.view(brief=True) for client in clients))
     return any(view.reachable and view.revision < revision for view in views)
 

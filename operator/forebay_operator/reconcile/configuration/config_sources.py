@@ -22,14 +22,17 @@ class ConfigSources:
     spill: Body | None
     children: Sequence[Body]
     targets: Sequence[Body]
-    """The Outfeeds that an Outfeed's Peerfeeds target, or the endpoints of a Shovel."""
+    """The manifests of the services that this service connects to.
+
+    For an Outfeed, these are the Outfeeds that its Peerfeeds name. For a Shovel, they are its source and destination.
+    """
     secrets: Mapping[str, Mapping[str, str]] = field(repr=False)
 
     def composition(self, previous: Composition | None) -> Composition:
-        """Compose the configuration. What has not changed is taken from `previous`.
+        """Build the service's configuration. Unchanged resources are reused from the `previous` configuration.
 
-        Raises `ReconcileError` if the Spill's Secret is missing. Any other missing Secret does not block it: the
-        service applies the rest and reports what it lacks.
+        Raises `ReconcileError` if the Secret of the service's Spill (Redis) is missing. Other missing Secrets raise no
+        error here. The service applies what it can, and reports the missing Secrets itself.
         """
         composition = compose(self.service, self.spill, self.children, self.targets, self.secrets, previous)
         if self.spill and (missing_secrets := composition.missing_secrets.get(identity_of(self.spill))):
@@ -47,21 +50,22 @@ async def gather(
     has_secrets: bool,
     needs_spill: bool = True,
 ) -> ConfigSources:
-    """Read the Spill, target Outfeeds and Secrets of a service. Paused resources keep their stored form.
+    """Read the inputs of a service's configuration: its Spill, the Outfeeds that it feeds, and its Secrets.
 
-    `has_secrets` is whether the service or its children can refer to Secrets; a Spill always can.
-    Raises `MissingError` until the service's Spill is ready.
+    For a paused resource, the manifest from the `stored` configuration is used, so that edits have no effect.
+    `has_secrets` says whether the service or its child resources can refer to Secrets. A Spill's Secrets are read in
+    either case. Raises `MissingError` until the service's Spill is ready.
     """
     key, spill_name = Key(*identity_of(body)), referenced_name(body, "spillRef") if needs_spill else ""
     spill = (
         frozen(await usable_spill(context, key, spill_name, body["metadata"]["uid"]), stored) if spill_name else None
     )
     # A finalizer must not keep a deleted user's access alive.
-    children = [each for each in children if each["kind"] != STORE_USER.kind or not is_terminating(each)]
+    children = [child for child in children if child["kind"] != STORE_USER.kind or not is_terminating(child)]
     children = frozen_children(children, stored)
     names = target_names(children)
     outfeeds = await context.kube.list_all(OUTFEED, key.namespace) if names else []
-    targets = [frozen(each, stored) for each in outfeeds if name_of(each) in names]
+    targets = [frozen(outfeed, stored) for outfeed in outfeeds if name_of(outfeed) in names]
     if spill is None and not has_secrets:
         return ConfigSources(body, None, children, targets, {})
     secrets = await context.referenced.texts(key, [*filter(None, (body, spill)), *children], depth)
@@ -88,10 +92,11 @@ def spill_url(composition: Composition) -> str:
 
 
 async def list_children(context: ReconcileContext, key: Key, kind: Kind, field: str) -> list[Body]:
-    """Return the resources of `kind` whose `spec.<field>` names the service, which need not exist.
+    """Return the resources of `kind` that refer to a service in `spec.<field>`. The service need not exist.
 
-    A service detaches the data of a child that its configuration omits. One that names no parent, e.g. from another API
-    version, therefore raises `ReconcileError`.
+    Raises `ReconcileError` if a resource of that kind names no service, e.g. because it was written with another API
+    version. It might belong to this service, which would stop serving its data if it were left out of the
+    configuration.
     """
     for child in await context.index.children(kind, key.namespace, ""):
         raise ReconcileError("Invalid", f"{kind.kind} {name_of(child)} has no spec.{field}.name: fix or delete it")
@@ -104,7 +109,11 @@ def target_names(children: Sequence[Body]) -> set[str]:
 
 
 async def usable_spill(context: ReconcileContext, key: Key, name: str, uid: str) -> Body:
-    """Return a service's Spill once its status lists the service, which guarantees later cleanup of its keys."""
+    """Return the Spill (Redis overflow store) that a service uses, or raise `MissingError` if it is not ready.
+
+    The Spill is ready once its status lists the service. That entry ensures that the service's Redis keys are cleaned
+    up after the service is deleted.
+    """
     spill = await context.kube.find(SPILL, key.namespace, name)
     if spill is None:
         raise MissingError("SpillMissing", f"Spill {name} does not exist; create it, or correct spec.spillRef.name")

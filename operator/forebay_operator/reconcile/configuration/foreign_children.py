@@ -20,21 +20,28 @@ class ForeignChildren:
     """The resources of other namespaces that refer to a Store, with or without a grant."""
 
     manifests: Mapping[Identity, Body] = field(default_factory=dict)
-    """The whole stored configuration."""
+    """All manifests of the Store's stored configuration, by identity."""
     current: list[Body] = field(default_factory=list)
     listed: set[str] = field(default_factory=set)
-    """The namespaces in which an absent resource is known to be deleted."""
+    """The namespaces that were listed successfully, so that a resource missing there is known to be deleted."""
 
     @property
     def stored(self) -> Iterator[Body] | None:
-        """Those in the stored configuration; None if that is missing or unreadable."""
+        """The manifests in the Store's saved configuration that come from other namespaces.
+
+        None if the saved configuration is missing or unreadable.
+        """
         return filter(home_namespace, self.manifests.values()) if self.manifests else None
 
 
 async def list_foreign_children(
     context: ReconcileContext, key: Key, store: Body | None, stored: Manifests
 ) -> ForeignChildren:
-    """List the namespaces that have a grant, had one, or want one. An inaccessible one blocks no other."""
+    """List the queues, exchanges, users and policies that other namespaces have defined for a Store.
+
+    The search covers namespaces that are in the Store's `spec.grants`, appear in its stored configuration, or are known
+    to refer to it. A namespace that the operator may not read is skipped.
+    """
     manifests = stored()
     found = ForeignChildren(manifests)
     granted = (grant["namespace"] for grant in (store["spec"].get("grants", ()) if store else ()))

@@ -1,8 +1,13 @@
-"""Lets the rest of an apply arrive before access is taken away that another object can restore.
+"""Briefly delays a configuration that revokes access, in case the rest of a `kubectl apply` restores it.
 
-The objects of one apply are written one by one. In between, a user can name a Secret that does not exist yet, or exceed
-a grant that is about to change, and a device can have left one password file for another. Publishing that state would
-end their connections. A deleted user starts no wait, because an apply deletes last.
+kubectl writes the objects one by one, so the operator can see an inconsistent state in between. For example:
+
+- A user refers to a Secret that has not been created yet.
+- A user needs permissions that the Store is about to grant to its namespace.
+- A device has been removed from one password file, but not yet added to another.
+
+Sending such a state to the pods would disconnect these clients. Deleting a user causes no delay, because an apply
+performs its deletions last.
 """
 
 import asyncio
@@ -22,18 +27,31 @@ from forebay_operator.reconcile.context import ReconcileContext
 
 GRACE = timedelta(seconds=3)
 REASONS = frozenset({"NotGranted", "SecretMissing"})
-"""Those that another object can resolve."""
+"""The failure reasons for which revoking a resource's access is briefly delayed.
+
+The rest of the same `kubectl apply` may fix these failures, by adding the missing grant or Secret.
+"""
 
 
 @dataclass
 class Grace:
-    """The wait of one service. Further changes do not extend it, so it is all that a revocation can be delayed by."""
+    """Briefly delays a change to a service's configuration that would revoke a client's access.
+
+    kubectl applies objects one by one, so a later object may restore the access. New changes do not extend the delay,
+    so it lasts at most `GRACE`.
+    """
 
     refused: frozenset[Identity] = frozenset()
-    """The resources that were refused when a configuration was last published."""
+    """The child resources that already lacked a grant or a Secret when the configuration was last published.
+
+    They cause no new delay.
+    """
     since: datetime | None = None
     has_caught_up: bool = False
-    """Whether it has looked for what a watch has yet to show, which it does once."""
+    """Whether the operator has queried the API server directly for changes that its watches may not have seen.
+
+    This is done only once for each delayed configuration.
+    """
 
     async def check(
         self,
@@ -43,14 +61,17 @@ class Grace:
         wanted: Composition,
         issues: Mapping[Identity, ResourceIssue],
     ) -> None:
-        """Raise `PostponedError` if a service has to wait before it publishes the wanted configuration."""
-        refused = [each for each in _refused(issues) - self.refused if _configured(each, key) in stored.entries]
+        """Check whether the new configuration `wanted` may be published now.
+
+        Raises `PostponedError` if it revokes access that the rest of a `kubectl apply` may still restore.
+        """
+        refused = [child for child in _refused(issues) - self.refused if _configured(child, key) in stored.entries]
         lost = await asyncio.to_thread(lost_logins, stored, wanted)
         if not (refused or lost):
             return
         fleets = lost.fleets if lost else []
         if refused or fleets:
-            is_secret_edit = not refused and all(stored.entries[each] == wanted.entries[each] for each in fleets)
+            is_secret_edit = not refused and all(stored.entries[fleet] == wanted.entries[fleet] for fleet in fleets)
             self._wait(context.secret_cache.edited_at(key) if is_secret_edit else None, context.now())
         if self.has_caught_up:
             return
@@ -63,13 +84,16 @@ class Grace:
             raise PostponedError(0)
 
     def end(self, issues: Mapping[Identity, ResourceIssue]) -> None:
-        """Record that the configuration is published. A failed attempt must not start another wait."""
+        """Reset the delay for revocations, after a configuration has been sent to the pods.
+
+        Do not call this after a failed attempt, or the retry would have to wait all over again.
+        """
         self.refused = _refused(issues)
         self.since = None
         self.has_caught_up = False
 
     def _wait(self, noticed: datetime | None, now: datetime) -> None:
-        """Raise `PostponedError` until the wait is over. It begins when its cause was noticed, by default now."""
+        """Raise `PostponedError` until the grace period is over. It begins at `noticed`, or otherwise at `now`."""
         self.since = self.since or noticed or now
         if self.since <= now < self.since + GRACE:  # The clock may have been set back.
             raise PostponedError((self.since + GRACE - now).total_seconds())

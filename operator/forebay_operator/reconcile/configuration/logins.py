@@ -1,6 +1,8 @@
-"""Finds the logins in a Store's configuration: the names of users, of their certificates and of their devices.
+"""Finds the names with which clients can log in to a Store, given its configuration.
 
-A fleet's CA bundle counts as a password file. Its names are its lines, which are the same wherever a certificate moves.
+These are the names of users, of their certificates, and of the devices in their password files. A CA bundle for devices
+is treated like a password file, with each line of PEM text as one name. A CA certificate that moves to another bundle
+keeps its lines, so it does not look like a removed login.
 """
 
 from collections.abc import Iterable, Mapping
@@ -16,7 +18,7 @@ from forebay_operator.kube.kinds import STORE_USER
 from forebay_operator.team_names import client_name, configured_identity
 
 File = tuple[str, str]
-"""The `namespace/name` of a Secret, and a key."""
+"""The location of a password file or CA bundle: the `namespace/name` of a Secret, and a key in it."""
 Files = Mapping[File, Secret]
 
 
@@ -25,11 +27,14 @@ class LostLogins(NamedTuple):
 
     has_devices: bool
     fleets: list[Identity]
-    """The users that lose devices, and are not deleted themselves."""
+    """The StoreUsers that still exist, but for which some device logins (`spec.devices`) were removed."""
 
 
 def lost_logins(stored: Composition, wanted: Composition) -> LostLogins | None:
-    """Return None if every user and device of the stored configuration is somewhere in the wanted one."""
+    """Find the login names that the `stored` configuration has and the new configuration `wanted` removes.
+
+    Return a summary of that loss, or None if no login is removed.
+    """
     before = device_files(stored)
     after = device_files(wanted)
     left = _names_in(text.reveal() for file, text in before.items() if after.get(file) != text)
@@ -42,12 +47,16 @@ def lost_logins(stored: Composition, wanted: Composition) -> LostLogins | None:
         return LostLogins(has_devices=False, fleets=[])
     changed = {file for file, text in before.items() if after.get(file) != text}
     losing = (identity for identity, entry in _users(stored).items() if not changed.isdisjoint(_files_of(entry)))
-    return LostLogins(has_devices=True, fleets=[each for each in losing if each in wanted.entries])
+    return LostLogins(has_devices=True, fleets=[user for user in losing if user in wanted.entries])
 
 
 def released_logins(stored: Composition, users: Iterable[Body], secrets: SecretValues) -> set[str]:
-    """Return the logins of the stored users that have since been edited or deleted, or whose files have."""
-    present = {configured_identity(each): _version(each) for each in users}
+    """Return the login names in the saved configuration that belong to users who have changed since.
+
+    A user has changed if its resource was edited or deleted, or if the password files or CA bundles of its devices
+    differ.
+    """
+    present = {configured_identity(user): _version(user) for user in users}
     released: set[str] = set()
     for identity, entry in _users(stored).items():
         files = _files_of(entry)
@@ -59,17 +68,17 @@ def released_logins(stored: Composition, users: Iterable[Body], secrets: SecretV
 
 
 def logins_of(user: Body, secrets: SecretValues) -> set[str]:
-    """Return the logins of an admitted user."""
+    """Return a StoreUser's login names: its own, that of its certificate, and those in its device files."""
     return _own_names(user) | _names_in(secrets.get(name, {}).get(key, "") for name, key in _files_of(Entry.of(user)))
 
 
 def device_files(composition: Composition) -> Files:
-    """Return the password files and CA bundles that exist."""
+    """Return the contents of the users' device password files and CA bundles, skipping any that are missing."""
     return _values(composition, (file for entry in _users(composition).values() for file in _files_of(entry)))
 
 
 def device_secrets(composition: Composition) -> set[str]:
-    """Return the `namespace/name` of the Secrets that should hold those files, whether they exist or not."""
+    """Return the `namespace/name` of each Secret that a user's `devices` refer to, whether it exists or not."""
     return {name for entry in _users(composition).values() for name, _ in _files_of(entry)}
 
 
@@ -83,7 +92,7 @@ def _users(composition: Composition) -> dict[Identity, Entry]:
 
 
 def _files_of(entry: Entry) -> list[File]:
-    return [(name, each.key) for path, name, each in entry.references if "devices" in path]
+    return [(name, ref.key) for path, name, ref in entry.references if "devices" in path]
 
 
 def _names_in(texts: Iterable[str]) -> set[str]:

@@ -1,4 +1,4 @@
-"""Keeps an NNTP listener from being opened to more feeders before it checks them."""
+"""Delays opening an Outfeed's NNTP port to more clients until its pods enforce the new access rules."""
 
 from collections.abc import Sequence
 
@@ -13,10 +13,12 @@ from forebay_operator.resources import ServiceNames
 async def without_early_exposure(
     kube: KubeClient, service: Service, views: Sequence[PodView], objects: Sequence[Body]
 ) -> Sequence[Body]:
-    """Return the objects to apply: while a pod lacks the spec, the existing Service and NNTP rule stay.
+    """Return the objects to apply for an Outfeed, without opening its NNTP port too early.
 
-    `allow` and `users` open the NNTP port, but a pod that refuses them, e.g. for a missing Secret, keeps its previous
-    listener, which may accept articles from anyone.
+    Setting `allow` or `users` on the NNTP listener opens the port in the NetworkPolicy, because the pods then check the
+    clients themselves. But a pod can reject the new spec, e.g. if a Secret is missing, and keep a listener that accepts
+    articles from anyone. The existing Service and NNTP ingress rule are therefore kept until all pods have applied the
+    spec.
     """
     nntp = service.spec.listeners.nntp if isinstance(service, Outfeed) else None
     if nntp is None or not (nntp.allow or nntp.users) or all(_has_applied(view, service) for view in views):
@@ -24,7 +26,7 @@ async def without_early_exposure(
     names = ServiceNames.of(service)
     policy = await kube.find(NETWORK_POLICY, names.namespace, names.main)
     wanted = next(body for body in objects if kind_of(body) is NETWORK_POLICY)
-    # Other ports replace the pod, and the operator must be able to reach the new one.
+    # A change of ports replaces the pod, and the operator must be able to reach the new one.
     if policy is None or _ports(policy) != _ports(wanted):
         return objects
     # The other rules still change, because one of them admits the operator that delivers the spec.

@@ -6,11 +6,15 @@ from forebay_operator.body import Body, Identity, identity_of
 from forebay_operator.conditions import is_paused
 
 Manifests = Callable[[], Mapping[Identity, Body]]
-"""Returns the manifests of a service's stored configuration, by identity."""
+"""A function that returns the manifests of a service's stored configuration, by identity."""
 
 
 def frozen(resource: Body, stored: Manifests) -> Body:
-    """Return the stored form of a paused resource; the resource itself if it is not paused or not stored."""
+    """Return the manifest to use for a resource in its service's configuration.
+
+    For a paused resource, this is its manifest in the `stored` configuration, if there is one. Otherwise it is
+    `resource` itself.
+    """
     if not is_paused(resource):
         return resource
     previous = stored().get(identity_of(resource))
@@ -18,9 +22,10 @@ def frozen(resource: Body, stored: Manifests) -> Body:
 
 
 def frozen_children(children: Iterable[Body], stored: Manifests) -> list[Body]:
-    """Return the children with paused ones frozen, omitting those that were paused since their creation.
+    """Return a service's child resources, with each paused one replaced by its last saved version.
 
-    Every other child must stay: a service detaches the data of one that its configuration omits.
+    A child that has been paused since its creation is left out. No other child may be left out, because the service
+    would treat it as deleted and stop serving its data.
     """
     previous = ((child, frozen(child, stored)) for child in children)
     return [former for child, former in previous if former is not child or not never_reconciled(child)]

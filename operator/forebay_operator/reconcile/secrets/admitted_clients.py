@@ -1,4 +1,4 @@
-"""Knows which clients the pods of each service may admit. That can lag behind the specs."""
+"""Tracks which clients the pods of each service may currently admit, which can lag behind the specs."""
 
 from collections import defaultdict
 from collections.abc import Callable, Collection
@@ -7,7 +7,11 @@ from forebay_operator.queue import Key
 
 
 class AdmittedClients:
-    """A client counts from before a configuration has it until all pods have confirmed one without it."""
+    """Tracks which client certificates the pods of each service may currently accept.
+
+    A client is added before a configuration that allows it is sent to the pods. It is removed only after all pods have
+    applied a configuration without it.
+    """
 
     def __init__(self, put: Callable[[Key], None]) -> None:
         self._put = put
@@ -15,23 +19,29 @@ class AdmittedClients:
         self._waiting: defaultdict[Key, set[Key]] = defaultdict(set)
 
     def of(self, key: Key) -> frozenset[str]:
-        """Return the clients that a service is known to admit."""
+        """Return the names of the clients whose certificates the pods of the service `key` may currently accept."""
         return self._clients.get(key, frozenset())
 
     def may_admit(self, key: Key, client: str) -> bool:
-        """Return whether a service may admit a client, as one does that has not been reconciled yet."""
+        """Return whether the pods of the service `key` may currently accept a client's certificate.
+
+        If the service has not been reconciled yet, the answer is True.
+        """
         return key not in self._clients or client in self._clients[key]
 
     def queue_after_change(self, key: Key, waiting: Key) -> None:
-        """Queue `waiting` once more is known about the service `key`."""
+        """Reconcile the service `waiting` again as soon as the service `key` accepts a different set of clients."""
         self._waiting[key].add(waiting)
 
     def add(self, key: Key, clients: Collection[str]) -> None:
-        """Record the clients of a configuration that some pods may have."""
+        """Add to the clients whose certificates a service's pods may accept.
+
+        Call this before sending the pods a configuration that allows those clients.
+        """
         self.confirm(key, self.of(key).union(clients))
 
     def confirm(self, key: Key, clients: frozenset[str]) -> None:
-        """Record the clients of the configuration that all pods have."""
+        """Record that all pods of a service have applied a configuration that accepts exactly these clients."""
         if clients != self._clients.get(key):
             self._clients[key] = clients
             self._wake(key)

@@ -17,13 +17,16 @@ from forebay_operator.reconcile.secret_store import SecretStore, secret_bytes
 from forebay_operator.resources.labels import MANAGED_LABELS
 
 EXPORTED = "forebay.dev/exported-clients"
-"""The annotation on a CA's Secret that says until when other namespaces have a valid certificate of each client."""
+"""An annotation on a CA's Secret.
+
+It lists the client certificates that were copied to other namespaces, and the expiry time of each.
+"""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class AuthorityStore:
-    """Creates, rotates and caches the CAs."""
+    """Creates, rotates and caches the certificate authority (CA) of each namespace, and stores it in a Secret."""
 
     def __init__(self, secrets: SecretStore, namespace: str, now: Callable[[], datetime]) -> None:
         """`namespace` is the namespace that the operator runs in."""
@@ -43,7 +46,10 @@ class AuthorityStore:
             return known
 
     async def exported(self, namespace: str) -> frozenset[str]:
-        """Return the clients of which another namespace may hold a valid certificate, even if its copy is deleted."""
+        """Return the clients whose certificate was copied to another namespace and may still be valid.
+
+        Deleting the copy does not remove a client from the result.
+        """
         async with self._locks[namespace]:
             if namespace not in self._exports:
                 found = await self._secrets.find(self._namespace, secret_name(namespace))
@@ -51,15 +57,20 @@ class AuthorityStore:
             return frozenset(self._exports[namespace])
 
     async def record_exports(self, namespace: str, expiries: Mapping[str, datetime]) -> None:
-        """Persist when the certificates of these clients expire, before they leave the namespace."""
+        """Record the expiry times of client certificates in the Secret of the namespace's CA.
+
+        Call this before copying the certificates to another namespace.
+        """
         async with self._locks[namespace]:
             recorded = self._exports.get(namespace, {})
             if _latest(recorded, expiries) != recorded:
                 self._known[namespace] = await self._stored(namespace, self._known.get(namespace), expiries)
 
     async def _stored(self, namespace: str, known: Authority | None, exported: Mapping[str, datetime]) -> Authority:
-        """Rotate and persist the stored CA; failing that the cached one, whose certificates are in use, or a new
-        one.
+        """Load a namespace's CA from its Secret, rotate the CA if that is due, and write it back.
+
+        If the Secret is missing, the cached CA `known` is stored again, because its certificates are still in use. If
+        there is no cached CA either, a new one is created.
         """
         found = await self._secrets.find(self._namespace, secret_name(namespace))
         current = self._readable(namespace, found, known) or known or Authority.make(namespace, self._now())
@@ -76,7 +87,11 @@ class AuthorityStore:
         return wanted
 
     def _readable(self, namespace: str, found: Body | None, known: Authority | None) -> Authority | None:
-        """Parse the CA's Secret, if any. Raises `AuthorityError` if it is damaged and no CA is cached."""
+        """Parse the Secret of a namespace's CA.
+
+        Return None if the Secret is missing, or if it is damaged and can be restored from the cached CA `known`. Raises
+        `AuthorityError` if it is damaged and no CA is cached.
+        """
         if found is None:
             return None
         try:
@@ -99,7 +114,7 @@ def _recorded_exports(secret: Body | None) -> dict[str, datetime]:
 
 
 def _latest(*records: Mapping[str, datetime]) -> dict[str, datetime]:
-    """Merge records, and keep the latest expiry of each client."""
+    """Merge mappings from client name to certificate expiry time, keeping the latest time for each client."""
     return dict(sorted(entry for record in records for entry in record.items()))
 
 
@@ -109,7 +124,10 @@ def secret_name(namespace: str) -> str:
 
 
 def authority_secret(authority: Authority, namespace: str, own_namespace: str) -> Body:
-    """Build a CA's Secret. It has no owner, because it outlives every resource."""
+    """Build the Secret that stores a namespace's CA.
+
+    It has no owner reference, because the CA must outlive the resources that use it.
+    """
     data = {key: b64encode(value).decode() for key, value in authority.to_secret().items()}
     metadata = {"name": secret_name(namespace), "namespace": own_namespace, "labels": MANAGED_LABELS}
     return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "type": "Opaque", "data": data}

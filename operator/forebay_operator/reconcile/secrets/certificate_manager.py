@@ -1,4 +1,7 @@
-"""Maintains the certificate Secrets of services and their clients, and the operator's own certificates."""
+"""Issues and renews TLS certificates for services, for their clients, and for the operator itself.
+
+The certificates of services and clients are stored in Secrets.
+"""
 
 import asyncio
 from collections.abc import Collection
@@ -35,11 +38,17 @@ class Served(NamedTuple):
     """The certificates that a service presents."""
 
     own: Certificates
-    """Its identity in the cluster, with the CAs that it and Forebay's other parts trust."""
+    """The certificate and key that the service presents inside the cluster.
+
+    It also contains the CA bundle that the service and other Forebay components trust.
+    """
     issuers: bytes
-    """The CAs of both certificates, which applications trust."""
+    """The PEM bundle that applications trust: the CAs of the in-cluster and the external certificate."""
     external: bytes = b""
-    """A chain and its key, whose CA the service does not trust."""
+    """A user-provided certificate chain and key for clients outside the cluster, as PEM; empty if there is none.
+
+    The service presents this certificate, but does not trust its CA.
+    """
 
 
 class CertificateManager:
@@ -52,9 +61,10 @@ class CertificateManager:
         """The operator's own certificate, by namespace."""
 
     async def certify(self, service: Service, depth: Depth) -> bytes:
-        """Issue or renew a service's certificates, and configure the operator's clients to trust them.
+        """Issue or renew the certificates of a service and its clients.
 
-        Returns the CAs that clients have to trust. Raises `MissingError` if `spec.tls` names an unusable Secret.
+        The operator's own gRPC connections to the service are then set up to trust the service's certificate. Returns
+        the CA bundle that applications have to trust. Raises `MissingError` if `spec.tls` names an unusable Secret.
         """
         names = ServiceNames.of(service)
         authority = await self._context.authorities.of(names.namespace, depth)
@@ -71,7 +81,7 @@ class CertificateManager:
         if removed := recorded.difference(service.spec.clients):
             await self._delete_client_secrets(service, names, removed)
             found = await self._context.secrets.find(names.namespace, names.tls)
-            # These stay recorded, or `other_clients` would admit them again.
+            # Removed clients that another service lists stay recorded, or `other_clients` would admit them again.
             still_valid = removed & await self._context.listed_clients.of_others(key)
             await self._put_server(service, served, found, still_valid.union(service.spec.clients))
         own = self._own_certificate(names.namespace, authority)
@@ -79,9 +89,10 @@ class CertificateManager:
         return served.issuers
 
     async def other_clients(self, service: Body) -> frozenset[str]:
-        """Return the clients of the namespace's other services, except those that this one lists or has removed.
+        """Return the clients of other services in the namespace that this service should accept too.
 
-        An exported client is among them only if a rule of this service names it.
+        Clients that this service lists in its own `spec.clients`, or has removed from there, are left out. A client
+        whose Secret is copied to another namespace is included only if one of this service's access rules names it.
         """
         key = Key(*identity_of(service))
         others = await self._context.listed_clients.of_others(key) - stated_clients(service)
@@ -95,7 +106,10 @@ class CertificateManager:
         return others - recorded_clients(found) if found else others
 
     async def trust_stored(self, service: Service) -> bool:
-        """Trust the certificate that the pods already have, whatever `spec.tls` says. Return whether there is one."""
+        """Configure the operator's gRPC clients to trust the certificate in a service's existing TLS Secret.
+
+        The current `spec.tls` is ignored. Return False if the service has no certificate yet.
+        """
         names = ServiceNames.of(service)
         found = await self._context.secrets.find(names.namespace, names.tls)
         self._exports.of(Key(*service.identity), found)  # The service may be deleted before it is certified again.
@@ -108,7 +122,11 @@ class CertificateManager:
     async def _server_certificates(
         self, service: Service, names: ServiceNames, authority: Authority, found: Body | None
     ) -> Served:
-        """Return the operator's certificate, renewed if that is due, or the user's, or both."""
+        """Return the server certificates that a service presents.
+
+        By default, the operator issues and renews one. A certificate that the user provides in `spec.tls` either
+        replaces it or is served in addition.
+        """
         tls = service.spec.tls
         data = await self._read_user_secret(names, tls) if tls else {}
         if tls and tls.replaces_own:
@@ -187,5 +205,5 @@ class CertificateManager:
 
 
 def service_key(names: ServiceNames) -> str:
-    """Return the key of a service in `PodClients`."""
+    """Return the string `NAMESPACE/NAME` under which `PodClients` caches the gRPC clients for a service's pods."""
     return f"{names.namespace}/{names.main}"

@@ -1,4 +1,7 @@
-"""Keeps the copies of clients' Secrets that `spec.clientNamespaces` asks for."""
+"""Copies the Secrets with client certificates to other namespaces, and keeps the copies up to date.
+
+A service requests such copies in `spec.clientNamespaces`.
+"""
 
 import asyncio
 from collections.abc import Mapping
@@ -22,7 +25,10 @@ from forebay_operator.resources import ServiceNames
 from forebay_operator.resources.client_copies import Copy, copied_secret, is_copy_from, recorded_copies
 
 TIMEOUT_SECONDS = 10.0
-"""For one copy. An admission webhook in its namespace must not hold up the service."""
+"""Timeout in seconds for writing or deleting a copy of a client's Secret in another namespace.
+
+It keeps a slow admission webhook from stalling the service's reconcile.
+"""
 RETRY_SECONDS = 30.0
 CONCURRENT_COPIES = 16
 NOT_WRITTEN = "SecretNotWritten"
@@ -32,35 +38,58 @@ log = structlog.stdlib.get_logger(__name__)
 
 @dataclass
 class Exports:
-    """The copies of one service."""
+    """Tracks the copies of one service's client Secrets in other namespaces.
+
+    It records which copies may exist and which should exist.
+    """
 
     recorded: set[Copy]
-    """Those that may exist."""
+    """The copies of client Secrets that may exist in other namespaces.
+
+    They are tracked so that they can be deleted later.
+    """
     secrets: dict[Copy, Body] | None = None
-    """Those that should exist; None until a spec has been accepted."""
+    """The desired content of each copy of a client Secret in another namespace.
+
+    It is None while no update of the copies is pending.
+    """
     conflicts: set[str] = field(default_factory=set)
-    """Clients that the service must refuse, because a team in another namespace than the stated one has the name."""
+    """The clients that this service must reject because of conflicting `spec.clientNamespaces` settings.
+
+    Another service already copies the Secret of a client with the same name to a different namespace.
+    """
     issues: list[ResourceIssue] = field(default_factory=list)
 
 
 class ClientExports:
-    """Plans, writes and deletes the copies. A problem with one is a warning, and affects no other."""
+    """Copies the Secrets of a service's clients to other namespaces, and deletes copies that are no longer wanted.
+
+    If one copy fails, that causes a warning, and the remaining copies are still processed.
+    """
 
     def __init__(self, context: ReconcileContext) -> None:
         self._context = context
         self._services: dict[Key, Exports] = {}
 
     def of(self, key: Key, server_secret: Body | None = None) -> Exports:
-        """Return a service's copies. The record is kept in memory, because its Secret is deleted with the service."""
+        """Return the record of the client Secrets that a service has copied to other namespaces.
+
+        The first call reads it from an annotation on the service's TLS Secret, `server_secret`. It then stays in
+        memory, because that Secret is deleted together with the service, before the copies are cleaned up.
+        """
         return self._services.setdefault(key, Exports(recorded_copies(server_secret)))
 
     async def plan(self, service: Service, server_secret: Body | None) -> set[Copy]:
-        """Return the copies that should exist. The caller stores the record, and then calls `prepare`."""
+        """Decide which of a service's client Secrets should be copied to other namespaces, and return those copies.
+
+        The copies are also added to `Exports.recorded`, the list of all copies that may exist. The caller must save
+        that list, and then call `prepare`.
+        """
         key = Key(*service.identity)
         exports = self.of(key, server_secret)
-        exports.issues = [ResourceIssue(NOT_WRITTEN, _message(*each)) for each in unlisted_entries(service)]
+        exports.issues = [ResourceIssue(NOT_WRITTEN, _message(*entry)) for entry in unlisted_entries(service)]
         exports.conflicts = set()
-        stated = {Copy(*each) for each in service.spec.exported_clients.items()}
+        stated = {Copy(*pair) for pair in service.spec.exported_clients.items()}
         for copy in sorted(stated - exports.recorded):
             if rival := await self._context.listed_clients.claim_export(key, *copy):
                 exports.conflicts.add(copy.client)
@@ -70,14 +99,21 @@ class ClientExports:
         return stated & exports.recorded
 
     async def prepare(self, key: Key, copies: set[Copy], originals: Mapping[str, Body]) -> None:
-        """Set what `synchronize` writes. `originals` are the Secrets by client."""
+        """Build the copies of client Secrets that `synchronize` will write to other namespaces.
+
+        The expiry times of their certificates are recorded first. `originals` maps each client's name to its Secret in
+        the service's namespace.
+        """
         expiries = {client: expiry_of(secret_bytes(originals[client])[CHAIN]) for client, _ in copies}
         await self._context.authorities.record_exports(key.namespace, expiries)
         names = ServiceNames(*key)
         self.of(key).secrets = {copy: copied_secret(names, copy, originals[copy.client]) for copy in copies}
 
     async def synchronize(self, key: Key) -> list[ResourceIssue]:
-        """Write the prepared copies, delete the others, and return warnings."""
+        """Update the copies of a service's client Secrets in other namespaces, and return warnings.
+
+        The copies that `prepare` has built are written. Copies that are no longer wanted are deleted.
+        """
         exports = self._services.get(key)
         if exports is None or exports.secrets is None:
             return []
@@ -90,7 +126,7 @@ class ClientExports:
         return [*exports.issues, *filter(None, results)]
 
     async def delete_all(self, key: Key) -> None:
-        """Delete the copies of a deleted service."""
+        """Delete the client Secrets that were copied to other namespaces for a service that no longer exists."""
         exports = self.of(key)
         exports.secrets = {}
         await self.synchronize(key)
@@ -126,7 +162,11 @@ class ClientExports:
         await self._context.secrets.put(secret, found)
 
     async def _check_refused_elsewhere(self, key: Key, client: str) -> None:
-        """Raise `ReconcileError` while a service that neither lists nor names a client may admit it."""
+        """Check that a client's Secret can be copied to another namespace without giving it unintended access.
+
+        Raises `ReconcileError` if the pods of another service may still accept the client's certificate. That is no
+        error if the service lists the client in `spec.clients`, or names it in an access rule.
+        """
         if outdated := await outdated_services(self._context, key.namespace, CHECKS_CLIENTS):
             problem = f"the Secret is withheld, because releases before {CHECKS_CLIENTS} admit every client"
             remedy = f"start {', '.join(outdated)} with a newer spec.image, or without one"

@@ -1,4 +1,8 @@
-"""Knows which clients the services of a namespace list. A client's certificate is valid at all of those services."""
+"""Tracks the `spec.clients` of all services in each namespace.
+
+They are tracked together because a client certificate that is issued for one service is also valid at the other
+services of its namespace.
+"""
 
 import asyncio
 from collections import defaultdict
@@ -20,11 +24,18 @@ from forebay_operator.queue import Key
 
 SERVICES = (ANNOUNCER, CONDUIT_NODE, OUTFEED, ROUTER, SHOVEL, STORE)
 Listing = dict[str, str]
-"""The clients of a service, each with the namespace to which it is exported, or an empty string."""
+"""A mapping from each client name in a service's spec to the namespace that gets a copy of its Secret.
+
+The namespace is an empty string if the Secret is not copied.
+"""
 
 
 class ListedClients:
-    """Lists a namespace's services once, so that a restart refuses nobody, and then follows their reconciles."""
+    """A cache of the `spec.clients` of every service, by namespace.
+
+    At the first use of a namespace, all its services are read from the API server. Otherwise, a restarted operator
+    would reject the clients of services that it has not reconciled yet. After that, each reconcile updates the cache.
+    """
 
     def __init__(self, kube: KubeClient, put: Callable[[Key], None]) -> None:
         self._kube = kube
@@ -33,19 +44,23 @@ class ListedClients:
         self._locks: defaultdict[str, asyncio.Lock] = defaultdict(asyncio.Lock)
 
     async def of_others(self, key: Key) -> frozenset[str]:
-        """Return the clients that the other services of the namespace list."""
+        """Return the client names in `spec.clients` of all services in the namespace, except the service `key`."""
         services = await self._services(key.namespace)
         return frozenset[str]().union(*(clients for other, clients in services.items() if other != key))
 
     async def exported(self, namespace: str) -> frozenset[str]:
-        """Return the clients that any service of the namespace exports."""
+        """Return the names of the clients whose Secrets are copied from this namespace to another namespace.
+
+        All services of the namespace are considered.
+        """
         services = await self._services(namespace)
         return frozenset(client for listing in services.values() for client, target in listing.items() if target)
 
     async def claim_export(self, key: Key, client: str, namespace: str) -> tuple[str, str] | None:
-        """Record an export, or return another service that sends the client elsewhere, and where.
+        """Record that a service copies a client's Secret to `namespace`, and return None.
 
-        Both happen in one step, because services are reconciled concurrently.
+        If another service already copies that client's Secret to a different namespace, record nothing, and return that
+        service and its namespace. The check and the update are atomic, because services are reconciled concurrently.
         """
         services = await self._services(key.namespace)
         for other, listing in services.items():
@@ -55,11 +70,17 @@ class ListedClients:
         return None
 
     async def accept(self, key: Key, clients: Collection[str], exported: Mapping[str, str]) -> None:
-        """Record the clients of a spec that is being applied."""
+        """Record a service's current `spec.clients`.
+
+        `exported` maps each client whose Secret is copied to another namespace to that namespace.
+        """
         self._record(await self._services(key.namespace), key, _listing(clients, exported))
 
     async def restrict(self, key: Key, service: Body | None) -> None:
-        """Drop the clients that a service no longer lists. It may be paused, invalid or deleted."""
+        """Remove the clients from the cache that a service no longer has in `spec.clients`, without adding new ones.
+
+        This is done even if the service is paused or invalid. `service` is None if it was deleted.
+        """
         async with self._locks[key.namespace]:
             services = self._namespaces.get(key.namespace, {})
             if key in services:
@@ -69,7 +90,7 @@ class ListedClients:
                 services.pop(key, None)
 
     def forget(self, namespace: str) -> None:
-        """Drop a namespace whose changes may have been missed."""
+        """Drop the cached client lists of a namespace's services, because changes to them may have been missed."""
         self._namespaces.pop(namespace, None)
 
     def _record(self, services: dict[Key, Listing], key: Key, clients: Listing) -> None:
@@ -82,12 +103,12 @@ class ListedClients:
         async with self._locks[namespace]:
             if namespace not in self._namespaces:
                 bodies = await list_services(self._kube, namespace)
-                self._namespaces[namespace] = {Key(*identity_of(each)): _stated_listing(each) for each in bodies}
+                self._namespaces[namespace] = {Key(*identity_of(body)): _stated_listing(body) for body in bodies}
             return self._namespaces[namespace]
 
 
 async def list_services(kube: KubeClient, namespace: str) -> list[Body]:
-    """Return the services of all kinds."""
+    """Return all service resources in a namespace: its Stores, Routers, Outfeeds and so on."""
     services = []
     for kind in SERVICES:
         with suppress(NotFoundError):  # its CRD is missing, which must not block the other kinds
@@ -105,23 +126,35 @@ def _stated_listing(service: Body) -> Listing:
 
 
 def stated_rules(service: Body) -> tuple[AccessRule, ...]:
-    """Return `spec.access`, which has the same form in every kind; none if it is invalid."""
+    """Return the access rules in `spec.access` of a service of any kind.
+
+    The result is empty if the field is invalid.
+    """
     return tuple(stated_field(StoreSpec, service.get("spec"), "access", ()))
 
 
 def stated_clients(service: Body) -> frozenset[str]:
-    """Return `spec.clients`, which has the same form in every kind; none if it is invalid."""
+    """Return the client names in `spec.clients` of a service of any kind, except the kubectl plugin's.
+
+    The result is empty if the field is invalid.
+    """
     return frozenset(stated_field(StoreSpec, service.get("spec"), "clients", ())) - {KUBECTL}
 
 
 def lists_or_names(service: Body, client: str) -> bool:
-    """Return whether a service is meant to admit a client even if that is exported."""
+    """Return whether a service names a client explicitly, in `spec.clients` or in an access rule.
+
+    Only then does the service accept a client whose Secret is copied to another namespace.
+    """
     is_named = not unnamed_clients([client], stated_rules(service), service["metadata"]["namespace"])
     return is_named or client in stated_clients(service)
 
 
 def with_clients(service: Body, clients: Collection[str], refused: Collection[str] = ()) -> Body:
-    """Return a service that also admits these clients, as far as its list stays valid, and not `refused`."""
+    """Return a service's manifest with a modified `spec.clients`.
+
+    The names in `refused` are removed, and those in `clients` are appended. The list is cut off at its maximum length.
+    """
     service = _without_clients_word(service)
     if not (clients or refused):
         return service
@@ -130,7 +163,11 @@ def with_clients(service: Body, clients: Collection[str], refused: Collection[st
 
 
 def _without_clients_word(service: Body) -> Body:
-    """Replace `@clients` with the service's own clients, which its pods cannot tell from the other admitted ones."""
+    """Return a service's manifest with `@clients` in its access rules expanded to the names in `spec.clients`.
+
+    The pods cannot expand it themselves, because the list that they receive also contains the clients of other
+    services.
+    """
     spec = service.get("spec", {})
     rules = stated_rules(service)
     if not any(rule.principal == CLIENTS for rule in rules):

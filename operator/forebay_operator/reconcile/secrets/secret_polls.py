@@ -1,4 +1,7 @@
-"""Finds edited Secrets while their watch is refused or interrupted, without holding up a reconcile."""
+"""Polls Secrets for changes while the operator cannot watch them.
+
+The polls run in the background, so that they do not delay a reconcile.
+"""
 
 import asyncio
 from collections.abc import Callable, Iterable
@@ -13,13 +16,13 @@ TICK_SECONDS = 0.25
 POLL_SECONDS = 2.0
 MAX_POLL_SECONDS = 5.0
 SECRETS_PER_SECOND = 200
-"""A service with many Secrets is polled less often, up to the limit above."""
+"""Target rate of version checks per service. More Secrets lengthen the poll interval, up to `MAX_POLL_SECONDS`."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class SecretPolls:
-    """Polls the Secrets of each service on its own, so that one with thousands delays no other."""
+    """Polls each service's Secrets in a separate task, so that a service with thousands delays no other."""
 
     def __init__(self, secrets: SecretCache, services: Callable[[], Iterable[Key]], put: Callable[[Key], None]) -> None:
         self._secrets = secrets

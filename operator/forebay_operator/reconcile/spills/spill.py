@@ -1,4 +1,7 @@
-"""Reconciles Spills: runs a managed Valkey, records the services that use it, and purges deleted ones."""
+"""Reconciles Spills, which are the Redis or Valkey servers in which services keep their backlogs.
+
+It runs the Valkey of a managed Spill, records which services use each Spill, and removes the keys of deleted services.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -29,7 +32,7 @@ from forebay_operator.workers import Outcome
 USERS = (OUTFEED, ANNOUNCER, ROUTER, CONDUIT_NODE)
 """Service kinds that can use a Spill."""
 Views = Callable[[str, str], Mapping[Key, Sequence[PodView]]]
-"""Returns the latest pod views of each service that uses a Spill, given its namespace and name."""
+"""A function that returns the latest pod views of each service that uses a Spill, given its namespace and name."""
 
 
 @dataclass
@@ -42,7 +45,7 @@ class ObservedSpill:
     issue: ResourceIssue | None = None
     warnings: Sequence[ResourceIssue] = ()
     switch: ResourceIssue | None = None
-    """What a change of `managed.tls` waits for."""
+    """The issue that says what a pending change of `managed.tls` is waiting for, or None."""
 
 
 class SpillReconciler:
@@ -66,7 +69,10 @@ class SpillReconciler:
         return await self._present(key, ObservedSpill(body, list(recorded_services(body))), depth)
 
     async def _absent(self, key: Key, body: Body | None) -> Outcome:
-        """Handle a deleted or paused Spill."""
+        """Handle a Spill that is deleted or paused.
+
+        For a deleted Spill, the operator drops its cached state. A paused Spill gets the Paused condition.
+        """
         if body is None:
             self._context.forget(key)
         elif not is_terminating(body):
@@ -76,7 +82,7 @@ class SpillReconciler:
     async def _present(self, key: Key, observed: ObservedSpill, depth: Depth) -> Outcome:
         known, failure = recorded_services(observed.spill), None
         if key in self.states:
-            # A reconcile that ends early must not clear them.
+            # Keep the previous warnings, so that a reconcile that ends early does not clear them.
             observed.warnings = self.states[key].warnings
         self.states[key] = observed
         try:
@@ -97,16 +103,16 @@ class SpillReconciler:
             await self._run_valkey(spill, observed, depth)
             name = SpillNames.of(spill).valkey
             observed.workload = await read_workload(self._context, spill, "valkey", name)
-        found = [each for kind in USERS for each in await self._users(kind, key, observed)]
-        users = [service_entry(each) for each in found if referenced_name(each, "spillRef") == key.name]
+        found = [body for kind in USERS for body in await self._users(kind, key, observed)]
+        users = [service_entry(body) for body in found if referenced_name(body, "spillRef") == key.name]
         known = {service["uid"] for service in observed.services}
         observed.services += [user for user in users if user["uid"] not in known]
-        alive = {str(each["metadata"]["uid"]) for each in found}
+        alive = {str(body["metadata"]["uid"]) for body in found}
         observed.services = await self._purger.purge(spill, key, observed.services, alive)
         await self._check_url(spill, depth)
 
     async def _users(self, kind: Kind, key: Key, observed: ObservedSpill) -> list[Body]:
-        """List the services of one kind in the Spill's namespace."""
+        """List the services of one kind in the Spill's namespace, as the possible users of the Spill."""
         try:
             return await self._context.kube.list_all(kind, key.namespace)
         except ForbiddenError:
@@ -120,7 +126,7 @@ class SpillReconciler:
         context, names = self._context, SpillNames.of(spill)
         found = await context.secrets.find(names.namespace, names.valkey)
         password = secret_texts(found or {}).get(PASSWORD) or token_urlsafe(32)
-        views = [view for each in self._views(names.namespace, names.name).values() for view in each]
+        views = [view for pods in self._views(names.namespace, names.name).values() for view in pods]
         step = await transport_step(context, spill, found, spill_outage(observed.spill, views))
         if step.awaited:
             observed.switch = ResourceIssue("SwitchingTls", f"spec.managed.tls has changed; waiting for {step.awaited}")
@@ -130,7 +136,11 @@ class SpillReconciler:
         observed.warnings = await ensure_all(context, objects, depth)
 
     async def _certificates(self, names: SpillNames, secret: Body | None, depth: Depth) -> Certificates:
-        """Return the server's certificate. It is of no use to a client, which services without rules would admit."""
+        """Return the TLS certificate of a Spill's Valkey server, issuing or renewing it if necessary.
+
+        It is valid only for server authentication. Otherwise, services without access rules would accept it as a client
+        certificate.
+        """
         authority = await self._context.authorities.of(names.namespace, depth)
         current = certificates_in(secret_bytes(secret or {}))
         return renewed(current, authority, (names.host, "localhost"), self._context.now(), server_only=True)
@@ -157,7 +167,7 @@ class SpillReconciler:
 
     async def _write_status(self, key: Key, observed: ObservedSpill) -> None:
         by_service, now = self._views(key.namespace, key.name), self._context.now()
-        views = [view for each in by_service.values() for view in each]
+        views = [view for pods in by_service.values() for view in pods]
         largest = largest_backlogs({(user.kind, user.name): pods for user, pods in by_service.items()})
         issue = observed.issue or (None if observed.workload.pod_issue else observed.switch)
         status = spill_status(observed.spill, observed.services, observed.workload, views, now, issue, largest)
@@ -174,5 +184,5 @@ def recorded_services(spill: Body) -> list[Body]:
 
 
 def service_entry(resource: Body) -> Body:
-    """Build a service's entry for `status.services`."""
+    """Return the kind, name and UID of a service, as an item for the `status.services` list of its Spill."""
     return {"kind": resource["kind"], "name": name_of(resource), "uid": resource["metadata"]["uid"]}

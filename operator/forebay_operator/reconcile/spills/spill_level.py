@@ -1,9 +1,12 @@
-"""The size that the threshold of `compact-spill` is compared with. It counts only what a run can still reduce.
+"""Computes the backlog size that is compared with the threshold of a `compact-spill` Compaction.
 
-- Entries that are not packed count, in every service, unless they are only those that the last run has left.
-- An Outfeed's backlog counts in full while it exceeds one of the Compaction's limits. Otherwise, packing would keep
-  the threshold from ever being reached again, and the limits would not be enforced.
-- A service that cannot read blocks reports nothing to pack, so only the limits start a run for it.
+Only data that the job could compress or drop counts:
+
+- Uncompressed entries count, unless the last run left them as they were and no entries have been added since.
+- An Outfeed's whole backlog counts while it exceeds the Compaction's age or size limit. Otherwise, a compressed backlog
+  would never reach the threshold again, and no run would enforce the limits.
+- A service that cannot read compressed entries reports nothing to compress. Its backlog counts only when it exceeds a
+  limit.
 """
 
 from collections.abc import Iterator, Sequence
@@ -16,11 +19,17 @@ if TYPE_CHECKING:
     from forebay_operator.pods import PodView
 
 _LIMITED_PLACES = (pb.WAITING_PLACE_BACKLOG, pb.WAITING_PLACE_DEFERRED)
-"""A run skips the entries that are being sent."""
+"""The sections of a peer's backlog to which a Compaction's age limit applies.
+
+Entries that are currently being sent are not included, because the job skips them.
+"""
 
 
 def reducible_bytes(views: Sequence["PodView"], limits: SpillLimits | None, *, has_new_entries: bool = True) -> int:
-    """Return the size of the largest backlog that a run can reduce, given the pods that use a Spill."""
+    """Return the size in bytes of the largest backlog in a Spill that a Compaction could shrink.
+
+    `views` are the statuses of the pods that use the Spill.
+    """
     return max((size for view in views for size in _sizes(view, limits, has_new_entries)), default=0)
 
 
@@ -35,12 +44,16 @@ def _sizes(view: "PodView", limits: SpillLimits | None, has_new_entries: bool) -
 
 
 def _is_too_large(peer: pb.PeerStatus, limits: SpillLimits) -> bool:
-    """Apply the limit as the job does: to the deferred entries and to the others separately."""
+    """Return whether a peer's backlog exceeds the Compaction's size limit.
+
+    The articles that the peer has asked to get later, and the remaining queued articles, are each compared with the
+    limit on their own. The Spark job does the same.
+    """
     backlog = peer.backlog
     others = backlog.bytes - backlog.deferred_bytes - backlog.resend_bytes
     return limits.max_size is not None and max(backlog.deferred_bytes, others) > limits.max_size
 
 
 def _is_too_old(peer: pb.PeerStatus, limits: SpillLimits) -> bool:
-    ages = [each.age.ToTimedelta() for each in peer.waiting_ages if each.place in _LIMITED_PLACES]
+    ages = [entry.age.ToTimedelta() for entry in peer.waiting_ages if entry.place in _LIMITED_PLACES]
     return limits.max_age is not None and any(age > limits.max_age for age in ages)

@@ -1,4 +1,7 @@
-"""Purges the keys of deleted services from a Spill with a Job, after their retention period."""
+"""Deletes the Redis keys that deleted services have left in a Spill.
+
+A Kubernetes Job does that once the keys' retention period has ended.
+"""
 
 from collections.abc import Collection, Sequence
 from datetime import datetime
@@ -30,7 +33,11 @@ class SpillPurger:
         self._context = context
 
     async def purge(self, spill: Spill, key: Key, services: Sequence[Body], alive: Collection[str]) -> list[Body]:
-        """Mark deleted services as detached, and purge those that are due. Returns those that still have keys."""
+        """Clean up the Redis keys of deleted services, and return the Spill's new `status.services`.
+
+        A service whose UID is not in `alive` gets a timestamp that starts its retention period. When its keys are due
+        for deletion, a Job deletes them, and the service is then dropped from the list.
+        """
         now, remaining = self._context.now(), []
         for recorded in services:
             service = {name: value for name, value in recorded.items() if name != DETACHED_AT}
@@ -65,7 +72,11 @@ class SpillPurger:
 
 
 def is_due(spill: Spill, service: Body, now: datetime) -> bool:
-    """Return whether the retention of a deleted service's keys has ended, or the user has asked to purge them."""
+    """Return whether the Redis keys of a deleted service should be deleted now.
+
+    That is the case if their retention period has ended, or if the user has requested it with an annotation on the
+    Spill.
+    """
     requested = spill.metadata.annotations.get(PURGE, "").replace(",", " ").split()
     detached_for = now - datetime.fromisoformat(service[DETACHED_AT])
     return service["uid"] in requested or detached_for >= spill.spec.detached_retention
@@ -74,4 +85,4 @@ def is_due(spill: Spill, service: Body, now: datetime) -> bool:
 def has_succeeded(job: Body) -> bool:
     """Return whether a Job completed successfully."""
     conditions = job.get("status", {}).get("conditions", [])
-    return any(each["type"] == "Complete" and each["status"] == "True" for each in conditions)
+    return any(item["type"] == "Complete" and item["status"] == "True" for item in conditions)

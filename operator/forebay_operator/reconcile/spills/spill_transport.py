@@ -1,7 +1,8 @@
-"""Turns the TLS of a managed Spill on or off, so that each service can always reach it by the URL that it has.
+"""Turns TLS on or off for the Valkey server of a Spill, without cutting off the services that use it.
 
-A new URL restarts a service, which then writes what it has in memory to the old one. So the server first opens the new
-port, then the URL changes, and the old port closes last. Each step is derived from the cluster's state.
+A service restarts when the server's URL changes. While it shuts down, it still writes the messages in its memory to the
+old URL. The switch therefore has three steps: the server opens the new port, the URL changes, and the server closes the
+old port. The current step is not stored, but derived from the objects in the cluster.
 """
 
 from collections.abc import Sequence
@@ -22,27 +23,36 @@ from forebay_operator.resources.valkey import ROLE, serves
 from forebay_operator.valkey_secret import URL, Transport
 
 SERVER_ANNOTATION = "forebay.dev/spill"
-"""On a service's pods: the `server_digest` of the URL with which they start."""
+"""The annotation on a service's pods that contains the `server_digest` of the Spill URL with which they start."""
 SETTLING_TIME = timedelta(seconds=10)
-"""After a restart of the server, the services need this long to reconnect, or to be seen failing."""
+"""Time to wait after a Spill's Valkey restarts, so that services can reconnect or report a failure."""
 
 
 class TransportStep(NamedTuple):
-    """The transports of a managed Spill for now."""
+    """The current step of a managed Spill's switch between plain and TLS connections."""
 
     advertised: Transport
-    """That of the URL in its Secret."""
+    """Whether the URL in the Spill's Secret uses TLS or plain connections. Services read that URL when they start."""
     awaited: str = ""
-    """What the next step waits for; empty if this is the last."""
+    """A message that says what the switch between plain and TLS connections is waiting for.
+
+    It is empty once the switch is complete.
+    """
 
     @property
     def served(self) -> Sequence[Transport]:
-        """Those whose ports are open."""
+        """The connection types, plain or TLS, that the Valkey accepts.
+
+        During a switch it accepts both. Otherwise it accepts only the type in the URL that clients are given.
+        """
         return tuple(Transport) if self.awaited else (self.advertised,)
 
 
 async def transport_step(context: ReconcileContext, spill: Spill, secret: Body | None, outage: str) -> TransportStep:
-    """Return the step that is due. `secret` is the server's, and `outage` says why a service cannot use the server."""
+    """Determine how far a Spill's Valkey server has come in switching between plain and TLS connections.
+
+    `secret` is the server's Secret, if it exists. `outage` says why a service cannot reach the server, or is empty.
+    """
     wants_tls = spill.spec.managed is not None and spill.spec.managed.tls
     wanted, former = (Transport.TLS, Transport.PLAIN) if wants_tls else (Transport.PLAIN, Transport.TLS)
     texts = secret_texts(secret or {})
@@ -60,20 +70,23 @@ async def transport_step(context: ReconcileContext, spill: Spill, secret: Body |
         is_open = any(serves(pod, wanted) and is_ready_since(pod, settled) for pod in workload.pods)
         if not is_open or workload.is_rolling:
             return TransportStep(former, "the server to restart with both ports")
-        # An outage does not delay the way back, because TLS may be its cause.
+        # An outage does not delay turning TLS off, because TLS may be its cause.
         if outage and wants_tls:
             return TransportStep(former, f"the services to reconnect ({outage})")
     return TransportStep(wanted, f"{', '.join(users)} to restart with the new URL; a paused or invalid service cannot")
 
 
 async def _users(context: ReconcileContext, names: SpillNames, transport: Transport) -> list[str]:
-    """Return the StatefulSets whose pods use a transport, or would use it after a restart."""
+    """Return the names of the StatefulSets that connect to a Spill's Valkey server by `transport` (plain or TLS).
+
+    A StatefulSet counts if either its pod template or one of its existing pods uses that transport.
+    """
     digest = server_digest(names.url(transport))
     labels = f"{MANAGED_BY}={MANAGER}"
     sets = await context.kube.list_all(STATEFUL_SET, names.namespace, labels)
     pods = await context.kube.list_all(POD, names.namespace, labels)
-    users = {name_of(each) for each in sets if _server_of(each["spec"]["template"]) == digest}
-    users |= {name_of(each).rpartition("-")[0] for each in pods if _server_of(each) == digest}
+    users = {name_of(body) for body in sets if _server_of(body["spec"]["template"]) == digest}
+    users |= {name_of(pod).rpartition("-")[0] for pod in pods if _server_of(pod) == digest}
     return sorted(users)
 
 
