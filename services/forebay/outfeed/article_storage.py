@@ -1,4 +1,8 @@
-"""An outfeed's on-disk state (bodies, feed log, history, outcome log), opened, flushed and closed in order."""
+"""Opens, flushes and closes an outfeed's files in the right order.
+
+They hold the article bodies, the feed log (which peers need which articles), the history of message IDs, and the log of
+delivery outcomes.
+"""
 
 import asyncio
 from collections.abc import Mapping
@@ -35,7 +39,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 HISTORY = "history"
 RELEASE_BATCH = 500
-"""References to release before yielding to the event loop."""
+"""Number of article bodies to dereference in the message store before yielding to the loop."""
 
 
 @dataclass(frozen=True)
@@ -95,7 +99,10 @@ class ArticleStorage:
 
     @property
     def fault(self) -> DiskFault:
-        """The first disk error of the bodies, the feed log or the history. None of them is written after it."""
+        """The record of the first disk error in the message store, the feed log or the duplicate history.
+
+        After such an error, none of the three is written any more.
+        """
         return self.store.fault
 
     @property
@@ -104,19 +111,22 @@ class ArticleStorage:
         return RealDisk(self.directory).free_bytes()
 
     def backup_source(self, outfeed: Outfeed) -> BackupSource:
-        """Select what a backup contains.
+        """Return a description of the files that a backup of this outfeed must copy.
 
-        The history is copied first: were it newer than the feed log, the restored service would refuse articles that it
-        lacks as duplicates. An older one is completed from the log at start. Outcomes are left out because a Spark job
-        moves them, and would count restored ones twice.
+        The history of message IDs is copied before the feed log. If it were newer than the log, the restored service
+        would refuse articles as duplicates although it does not have them. An older history is harmless, because it is
+        completed from the log at startup.
+
+        The log of delivery outcomes is left out. A Spark job moves its files elsewhere, and would count restored files
+        twice.
         """
         return BackupSource(outfeed, (HISTORY, OUTCOMES), StoreSettings().reserve, self.history.files())
 
     async def flush(self, checkpoints: Mapping[int, int]) -> None:
-        """Make releases and checkpoints durable, then release the bodies that are no longer needed.
+        """Save each peer's progress in the feed log, then remove the article bodies that no peer needs.
 
-        If the disk is full, the work is left to the next flush, which gets space from the reserve. Raises
-        `StoreFailedError`.
+        If the disk is full, this frees some of the disk space that was set aside for that case, and leaves the work to
+        the next call. Raises `StoreFailedError`.
         """
         for peer, seq in checkpoints.items():
             self.feedlog.advance(peer, seq)
@@ -131,9 +141,11 @@ class ArticleStorage:
             await asyncio.sleep(0)
 
     async def maintain(self, fan_out_head: int, now: int) -> None:
-        """Expire and sync the history, then compact the feed log and the last files of bodies.
+        """Do the periodic cleanup of the outfeed's files.
 
-        All articles before `fan_out_head` must already be in the history. Raises `StoreFailedError`.
+        This removes expired message IDs from the duplicate history, syncs the history to disk, and compacts the feed
+        log and the message store. The caller guarantees that the history already contains every article with a sequence
+        number below `fan_out_head`. Raises `StoreFailedError`.
         """
         self.history.expire(now)
         try:
@@ -146,12 +158,18 @@ class ArticleStorage:
         await self.reclaim()
 
     async def reclaim(self) -> None:
-        """Compact the last files of bodies, and adjust the reserve."""
+        """Start garbage collection of the stored article bodies if the store is idle or disk space is low.
+
+        Also adjust the amount of disk space that is set aside for use on a full disk.
+        """
         with suppress(OSError):  # a failing disk is reported by the next write
             await finished(asyncio.to_thread(self.reclaimer.reclaim))
 
     async def close(self) -> None:
-        """Flush and close all stores. After a disk error, it raises that, and the next start recovers."""
+        """Flush and close all stores.
+
+        If there has been a disk error, raise it; the stored data is then recovered at the next start.
+        """
         try:
             self.store.remove(await self.feedlog.close())
             await asyncio.to_thread(self.history.close)

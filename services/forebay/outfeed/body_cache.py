@@ -35,7 +35,10 @@ class BodyCache:
         self._recent_bytes = size
 
     def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:
-        """Return the bodies in order, or None if a disk read is needed; `on_loaded` then receives them."""
+        """Return the bodies of these articles in order, or None if some must be read from disk first.
+
+        In that case, `on_loaded` receives the bodies later.
+        """
         keys = [token.key for token in tokens]
         recent = self._recent
         absent = [key for key in keys if key not in recent]

@@ -1,4 +1,7 @@
-"""Adapts an Outfeed's peers to the lifecycle manager, which detaches, adopts and purges their data."""
+"""Gives the lifecycle manager access to the articles that an Outfeed stores for its peers.
+
+The manager can keep the articles of a removed peer, give them to a configured peer again, or delete them.
+"""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -19,7 +22,11 @@ KIND = "Peerfeed"
 
 
 def _client_key(_name: str, spec: Settings) -> str:
-    """Identify a peer by its whole spec, because several Peerfeeds may send different articles to one host."""
+    """Return the key by which a renamed Peerfeed is matched to its stored articles.
+
+    The key is the whole spec except `outfeedRef`. The host would not be enough, because several Peerfeeds may send to
+    the same host.
+    """
     return json.dumps(
         {field: value for field, value in spec.items() if field != "outfeedRef"}, sort_keys=True, default=str
     )
@@ -39,13 +46,16 @@ class PeerConfiguration:
             if result.violations and result.identity[:2] == (KIND, outfeed.metadata.namespace)
         }
         children = [
-            ChildResource(each.name, each.uid, spec if each.name in self._valid else None) for each, spec in found
+            ChildResource(child.name, child.uid, spec if child.name in self._valid else None) for child, spec in found
         ]
         retention = outfeed.spec.storage.detached_retention.total_seconds()
         self.desired = DesiredState(outfeed.metadata.uid, children, retention, document.from_kubernetes, _client_key)
 
     def options(self, entry: CatalogEntry, running: PeerOptions | None) -> PeerOptions | None:
-        """Return the options to serve an entry with. An invalid change leaves working options in effect."""
+        """Return the options with which to run a configured peer, given those with which it is running now.
+
+        If its Peerfeed has become invalid, the peer keeps its current options.
+        """
         if entry.name in self._valid:
             return self._valid[entry.name]
         if entry.name not in self._problems or (running and not running.problem):
@@ -54,18 +64,27 @@ class PeerConfiguration:
 
 
 class PeerBackend(LifecycleBackend):
-    """Lifecycle backend for peers. `peers` and `configuration` must be set before a configuration is applied."""
+    """Gives the lifecycle manager access to the peers' data.
+
+    Set `peers` and `configuration` before a configuration is applied.
+    """
 
     kind = KIND
     peers: PeerManager
     configuration: PeerConfiguration
 
     async def stored(self) -> Mapping[str, Settings]:
-        """See `LifecycleBackend`."""
+        """Return the storage ID of each peer that has data in the feed log.
+
+        Each ID maps to empty settings, because the log does not record a peer's settings.
+        """
         return {data_id: {} for data_id in self.peers.stored()}
 
     async def serve(self, entries: Sequence[CatalogEntry]) -> Mapping[str, FieldViolation]:
-        """See `LifecycleBackend`."""
+        """Run the peers listed in `entries` and stop all others, without deleting any stored articles.
+
+        Return the configuration errors by peer name. See `LifecycleBackend`.
+        """
         running = {peer.options.data_id: peer.options for peer in self.peers}
         wanted = [
             replace(options, name=entry.name, uid=entry.uid, adopted_id=entry.id)
@@ -75,11 +94,11 @@ class PeerBackend(LifecycleBackend):
         return await self.peers.apply(wanted)
 
     async def count(self, data_id: str) -> int:
-        """See `LifecycleBackend`."""
+        """Return the number of articles that are kept for a peer, which is 0 for an unknown ID."""
         return self.peers.count(data_id)
 
     async def erase(self, data_id: str) -> None:
-        """See `LifecycleBackend`."""
+        """Delete the articles of a peer that is not running. See `LifecycleBackend`."""
         await self.peers.erase(data_id)
 
     async def replicate(self, catalog: bytes) -> None:

@@ -1,4 +1,4 @@
-"""A record that bundles the parts of a running outfeed, such as its storage, masterfeed and peers."""
+"""Defines `OutfeedComponents`, which gives access to the storage, intake and peers of a running outfeed."""
 
 from dataclasses import dataclass
 
@@ -10,7 +10,7 @@ from forebay.spill import Spill
 
 @dataclass(frozen=True)
 class OutfeedComponents:
-    """The objects that exist once the service has a valid configuration."""
+    """The storage, article intake, Spill client and peers of an outfeed that has a valid configuration."""
 
     storage: ArticleStorage
     masterfeed: Masterfeed

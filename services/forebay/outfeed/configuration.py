@@ -25,7 +25,7 @@ from forebay.util.networks import parse_network
 
 @dataclass
 class Selection(BaseSelection[Outfeed]):
-    """The resources of one outfeed."""
+    """The parts of a configuration document that apply to one Outfeed, such as its Spill and its peers."""
 
     durability: Durability | None = None
     """Durability of the Spill; None without a valid Spill."""
@@ -33,27 +33,36 @@ class Selection(BaseSelection[Outfeed]):
     """Redis URL; empty if it cannot be resolved."""
     peers: list[PeerOptions] = field(default_factory=list)
     nntp_access: ListenerAccess | None = None
-    """None if the Outfeed is invalid, has no NNTP listener, or refers to a Secret that cannot be used."""
+    """The rules for which servers may send articles to the NNTP listener.
+
+    It is None if the Outfeed is invalid, has no listener, or refers to an unusable Secret.
+    """
 
     def is_child(self, result: ResourceResult) -> bool:
-        """Return whether a result belongs to one of the selected Peerfeeds."""
+        """Return whether a configuration result is about one of this outfeed's Peerfeed resources."""
         return any(peer.uid == result.uid for peer in self.peers)
 
     def not_running(self, kind: str) -> list[ResourceResult]:
-        """Return the results for an outfeed that cannot start. If the Outfeed is valid, its Spill is the cause."""
+        """Return the status to report for each resource when configuration errors keep the outfeed from starting.
+
+        If the Outfeed resource itself is valid, its status says that its Spill cannot be used.
+        """
         own = self.resource.identity if self.resource else None
         violation = FieldViolation("spec.spillRef.name", "the Spill cannot be used, so nothing runs: fix its errors")
         return [result.but(violation) if result.identity == own else result for result in super().not_running(kind)]
 
 
 class Selector:
-    """Selects the resources of one outfeed, and remembers its last valid Outfeed."""
+    """Picks one Outfeed resource, its Spill and its Peerfeeds out of a configuration document.
+
+    It remembers the last valid version of the Outfeed, for use while a newer version is invalid.
+    """
 
     def __init__(self, identity: NamespacedName, environment: OutfeedEnvironment, last: Outfeed | None = None) -> None:
         self._identity = identity
         self._environment = environment
         self._last = last
-        """The last valid Outfeed. Its defaults apply to peers while a newer one is invalid."""
+        """The last valid Outfeed resource. Its defaults apply to the peers while a newer version is invalid."""
 
     def select(self, document: ConfigDocument) -> Selection:
         """Select resources from a document. Each validation error is recorded in the result of its resource."""
@@ -65,13 +74,16 @@ class Selector:
         return selection
 
     def _ignore_other_outfeeds(self, readings: Iterable[ParsedManifest]) -> None:
-        """Clear other Outfeeds' violations, such as a missing Spill: their own services report them."""
+        """Discard the validation errors of other Outfeeds, such as a missing Spill. Their own services report them."""
         for reading in readings:
             if isinstance(reading.resource, Outfeed) and _identity(reading.resource) != self._identity:
                 reading.violations.clear()
 
     def _add(self, resource: object, readings: Sequence[ParsedManifest], selection: Selection) -> None:
-        """Add a valid resource to the selection if it is relevant. Raises `FieldError` if it cannot be used."""
+        """Add a resource's settings to `selection` if it is this Outfeed, its Spill or one of its Peerfeeds.
+
+        Raises `FieldError` if the resource cannot be used.
+        """
         if isinstance(resource, Spill) and is_used(resource, selection.resource):
             selection.durability = resource.spec.durability
             selection.url = spill_url(resource, selection.document, self._environment.managed_url)

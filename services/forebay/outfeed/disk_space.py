@@ -3,21 +3,34 @@
 from forebay.msgstore import StoreSettings
 
 RESERVE = StoreSettings().reserve
-"""Free space that new articles never take."""
+"""Free disk space in bytes that new articles may not use."""
 REFUSAL_SECONDS = 60.0
-"""Time for which a refused batch is reported although smaller ones are stored."""
+"""Seconds to keep reporting the disk as full after a batch of articles did not fit.
+
+Storing a smaller batch does not end the report early.
+"""
 MIN_HEADROOM, MAX_HEADROOM = 64 << 20, 2 << 30
 SETTLE_POLLS = 2
-"""Polls from dropping articles until their files can have been deleted."""
+"""Number of checks of the free disk space to wait after dropping articles.
+
+This gives their files time to be deleted.
+"""
 
 
 class DiskFullTracker:
-    """Remembers the last refusal: a large article is refused while some space is still free. Times are in seconds."""
+    """Decides whether to report the disk as full, based on the last batch of articles that did not fit.
+
+    The amount of free space is not enough to decide this, because a large article can be refused while some space is
+    still free. All times are in seconds.
+    """
 
     def __init__(self) -> None:
         self._refused_at: float | None = None
         self._needed: int | None = None
-        """Free space at which the refused batch fits; None if there seemed to be enough, as under a quota."""
+        """The free disk space in bytes that the last refused batch of articles would have needed.
+
+        It is None if the disk appeared to have enough space, for example because a quota caused the refusal.
+        """
         self._stored_since = False
 
     def refused(self, size: int, free: int, now: float) -> None:
@@ -30,7 +43,11 @@ class DiskFullTracker:
         self._stored_since = True
 
     def is_full(self, free: int, now: float) -> bool:
-        """Return whether articles are being refused."""
+        """Return whether the disk counts as full.
+
+        It does if `free` bytes are less than `RESERVE`, or if the last batch of articles that was refused may still not
+        fit.
+        """
         if self._refused_at is not None:
             if self._needed is None:
                 is_over = self._stored_since
@@ -42,9 +59,10 @@ class DiskFullTracker:
 
 
 def shortfall(free: int, stored: int) -> int:
-    """Return the bytes to free so that intake has headroom, given the free space and the size of the message store.
+    """Return how many bytes of stored articles must be dropped to leave disk space for new ones.
 
-    It is 0 if other files fill the volume, so that dropping every article would not help.
+    `free` is the free disk space and `stored` is the size of the stored articles. Return 0 if other files take so much
+    of the volume that even dropping every article would not help.
     """
     usable = free + stored - RESERVE
     if usable <= 0:
@@ -54,18 +72,25 @@ def shortfall(free: int, stored: int) -> int:
 
 
 class DropPacer:
-    """Spaces out drops, so that the same shortfall is not made up twice while space is still being reclaimed."""
+    """Decides when to drop stored articles because the disk is nearly full.
+
+    Dropped articles free their space only after a while, so it waits for that before it drops more.
+    """
 
     def __init__(self) -> None:
         self._wait = 0
         self._garbage = 0
 
     def postpone(self) -> None:
-        """Restart the wait, because the last drop is still in progress."""
+        """Delay the next drop of articles, because the previous one is still in progress."""
         self._wait = SETTLE_POLLS
 
     def poll(self, free: int, live: int, garbage: int) -> int:
-        """Return the bytes of articles to drop now, given the free space and the store's contents."""
+        """Return how many bytes of stored articles to drop now, so that the disk does not fill up.
+
+        `free` is the free disk space. `live` is the size of the data still in use in the message store, and `garbage`
+        is the size of its unused data.
+        """
         is_reclaiming, self._garbage = garbage < self._garbage, garbage
         self._wait = max(0, self._wait - 1)
         if self._wait or is_reclaiming:

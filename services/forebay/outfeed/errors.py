@@ -33,7 +33,7 @@ class HistoryFullError(OutfeedError):
 
 
 class LogFullError(OutfeedError):
-    """The feed log backlog, which waits for peers or Redis, exceeds its limit."""
+    """The feed log is full: too many of its records are neither delivered to a peer nor queued in Redis."""
 
 
 class IntakeFullError(OutfeedError):

@@ -1,4 +1,8 @@
-"""The masterfeed: validates incoming articles, stores each once, logs it, and fans it out to subscribed peers."""
+"""The masterfeed, which is the entry point for all incoming articles.
+
+It validates each article, stores its body once, records it in the feed log, and passes it to the queue of every peer
+that wants it.
+"""
 
 import asyncio
 from bisect import bisect_right
@@ -33,7 +37,7 @@ if TYPE_CHECKING:
 log = structlog.stdlib.get_logger(__name__)
 
 YIELD_ARTICLES = 256
-"""Articles to parse before yielding to the event loop."""
+"""Number of articles to parse before yielding to the event loop."""
 YIELD_BYTES = 1 << 20
 MAX_INTAKE_BYTES = 64 << 20
 """Maximum total size of the articles being processed at once."""
@@ -41,7 +45,7 @@ MAX_UNKNOWN_PEERS = 20
 """Number of unknown peer names to remember for the status."""
 
 Recipients = Mapping[int, Sequence[str]]
-"""The names of the peers that an article is addressed to, by its position in a batch."""
+"""The explicit recipients of a batch of articles: a list of peer names for each article's index."""
 
 # A named tuple's own constructor is Python code, and takes twice as long.
 _put: Callable[[Iterable[object]], Put] = partial(tuple.__new__, Put)
@@ -50,7 +54,7 @@ _record: Callable[[Iterable[object]], LogRecord] = partial(tuple.__new__, LogRec
 
 @dataclass(slots=True)
 class Batch:
-    """Articles that are written to disk together."""
+    """A group of incoming articles that are written to disk together, with their results and recipients."""
 
     done: asyncio.Future[bool]
     """Resolves to True once the articles are durable, or False if the write failed."""
@@ -59,17 +63,27 @@ class Batch:
     peers: list[int] = field(default_factory=list)
     """Bitmap of subscribed peers, for each article."""
     verdicts: list[IntakeResult] = field(default_factory=list)
-    """One for each article that was offered. They hold only if this batch and the `awaited` ones are written."""
+    """The result for each incoming article, such as accepted or duplicate.
+
+    Do not report these results to the sender until this batch is on disk, and so are the batches in `awaited`, which
+    are storing other copies of the same articles.
+    """
     awaited: set[asyncio.Future[bool]] = field(default_factory=set)
-    """`done` of each batch that is writing an article of which this one has a duplicate."""
+    """Futures for the disk writes of other batches that this batch must wait for.
+
+    A write is added if it is still storing an article that this batch also contains.
+    """
 
 
 class FanOutPosition:
-    """The feed log position up to which articles have been fanned out. Later records may already be on disk."""
+    """Tracks how far the articles in the feed log have been handed to the peers' queues.
+
+    The log on disk may already contain later articles.
+    """
 
     def __init__(self, head: int) -> None:
         self.head = head
-        """The first sequence number not yet fanned out."""
+        """The feed log sequence number of the next article to hand to the peers' queues."""
 
 
 @dataclass(slots=True)
@@ -82,13 +96,19 @@ class IntakeCounts:
     rejected: int = 0
     accepted_bytes: int = 0
     unknown_peer: int = 0
-    """Deliveries that were lost because an article was addressed to a peer that does not exist."""
+    """Number of times that an article named a recipient peer that does not exist."""
     refused: Counter[str] = field(default_factory=Counter)
-    """Articles that their senders must offer again, by the resource that was exhausted."""
+    """Number of articles refused for lack of space, by cause: `disk-full` or `log-full`.
+
+    Their senders must offer them again.
+    """
 
 
 class Masterfeed:
-    """Accepts articles. A verdict is returned only once it is durable."""
+    """Validates and stores incoming articles, and passes them to the peers that want them.
+
+    It reports an article as accepted only once the article is on disk.
+    """
 
     def __init__(self, storage: ArticleStorage, clock: Clock) -> None:
         self.limits = ArticleLimits()
@@ -99,10 +119,10 @@ class Masterfeed:
         self.peerfeeds: Mapping[int, Peerfeed] = {}
         """Peerfeeds by peer number."""
         self.closed = ""
-        """Reason for refusing all articles; empty while intake is open."""
+        """The reason why all incoming articles are being refused, or "" while articles are accepted."""
         self.counts = IntakeCounts()
         self.unknown_peers: set[str] = set()
-        """Names that articles were addressed to since the last configuration change, and that no peer has."""
+        """Unknown peer names to which articles have been addressed since the last configuration change."""
         self.fan_out = FanOutPosition(storage.feedlog.head)
         self._storage = storage
         self._clock = clock
@@ -119,12 +139,12 @@ class Masterfeed:
         self._misaddressed = ThrottledLog("article addressed to an unknown peer", clock.monotonic, DETAILED)
 
     def name_peers(self, numbers: Mapping[str, int]) -> None:
-        """Set the peer numbers by name, for addressed articles."""
+        """Set the number of each peer, by name, which is used to route articles that name their recipients."""
         self._peer_numbers = numbers
         self.unknown_peers.clear()
 
     def poll(self) -> None:
-        """Report suppressed warnings. Call periodically."""
+        """Log a summary of the warnings that were suppressed by rate limiting. Call this periodically."""
         self._rejections.poll()
         self._refusals.poll()
         self._misaddressed.poll()
@@ -159,7 +179,11 @@ class Masterfeed:
         self._rejections.warn(message_id=printable_id(message_id).decode(), reason=reason)
 
     async def take(self, articles: Sequence[bytes]) -> list[IntakeResult]:
-        """Like `offer`, for articles in wire form. The caller must not be cancelled, which saves a task."""
+        """Validate and store articles that are in NNTP wire form, and return the result for each.
+
+        Do not cancel this call: articles could then be stored without being passed to their peers. `offer` does the
+        same work in a separate task, and is safe to cancel.
+        """
         size = await self._admit(articles)
         try:
             return self._count(await self._offer_all(articles, True, {}))
@@ -171,13 +195,15 @@ class Masterfeed:
     async def offer(
         self, contents: Sequence[bytes], *, wire: bool, recipients: Recipients | None = None
     ) -> list[IntakeResult]:
-        """Validate articles, store those that a peer wants, and return once every verdict is durable.
+        """Validate articles, store those that a peer wants, and return the result for each.
 
-        Raises `IntakeFullError` if there is no capacity. The whole batch can then be offered again; any article that
-        was stored anyway is reported as a duplicate.
+        The call returns once the accepted articles are on disk. Raises `IntakeFullError` if there is no room for them.
+        The sender can then offer the whole batch again, and any article that was stored nevertheless is reported as a
+        duplicate.
 
-        An article with `recipients` skips routing and the history, because the same article may be offered again for
-        other peers, as it is from the backlog files of another feeder.
+        `recipients` can name the peers of individual articles. Such an article skips the routing rules and the
+        duplicate check, because it may be offered again for other peers. For example, another news server's backlog
+        files can list the same article for several peers.
         """
         size = await self._admit(contents)
         # Articles that are being written must be fanned out even if the sender disconnects.
@@ -192,7 +218,7 @@ class Masterfeed:
         return self._count(work.result())
 
     async def _admit(self, contents: Sequence[bytes]) -> int:
-        """Wait for room in the budget, and return the size that the caller must release."""
+        """Wait until the intake's memory budget has room for these articles, and return the bytes to release later."""
         if self.closed:
             raise IntakeFullError(self.closed)
         size = min(sum(map(len, contents)), MAX_INTAKE_BYTES)
@@ -237,7 +263,7 @@ class Masterfeed:
         return batch.verdicts
 
     async def written(self) -> None:
-        """Wait until every article that has been routed so far is in the feed log, or has failed."""
+        """Wait until all batches of articles that are now being written to disk have succeeded or failed."""
         if self._writing:
             await asyncio.wait(set(self._writing))
 
@@ -285,7 +311,11 @@ class Masterfeed:
                 verdicts.append(_NO_PEER)
 
     def _address(self, article: Article, names: Sequence[str], batch: Batch) -> IntakeResult:
-        """Add an article to the batch for those of the named peers that exist."""
+        """Add an article to `batch` for the peers in `names`, without applying routing rules.
+
+        Unknown peer names are counted and skipped. The result says that the article is accepted, or that it is rejected
+        because none of the names is known.
+        """
         peers = 0
         for name in names:
             if (number := self._peer_numbers.get(name)) is not None:
@@ -387,7 +417,7 @@ def _rejected(content: bytes, error: ArticleError) -> IntakeResult:
 
 
 def _slices(contents: Sequence[bytes]) -> Iterator[Sequence[bytes]]:
-    """Split articles into runs of about `YIELD_BYTES`, and of at most `YIELD_ARTICLES`."""
+    """Split articles into slices of about `YIELD_BYTES`, and of at most `YIELD_ARTICLES` articles."""
     first = 0
     while some := contents[first : first + YIELD_ARTICLES]:
         some = some[: bisect_right(list(accumulate(map(len, some))), YIELD_BYTES) + 1]
@@ -401,6 +431,10 @@ def _bits(bitmap: int) -> list[int]:
 
 
 def _ignore_refusal(work: asyncio.Future[list[IntakeResult]]) -> None:
-    """End a batch whose sender has gone. A refusal has been reported already; the event loop logs other errors."""
+    """Retrieve and discard the result of a task that stored articles for a sender that has gone.
+
+    An `IntakeFullError` is ignored, because it has already been reported. Other errors are raised, so that the event
+    loop logs them.
+    """
     with suppress(IntakeFullError, asyncio.CancelledError):
         work.result()

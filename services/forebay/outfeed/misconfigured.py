@@ -23,7 +23,11 @@ SELECTION_FIELDS = frozenset(map(to_camel, PeerRules.__annotations__))
 def misconfigured_options(
     outfeed: Outfeed, entry: CatalogEntry, spec: Mapping[str, Any], problem: str
 ) -> PeerOptions | None:
-    """Return options from the best usable spec, or None if the peer never belonged to this Outfeed."""
+    """Return options for a peer whose Peerfeed resource is invalid, so that it queues but does not send.
+
+    The options come from the first usable version of the Peerfeed's spec. If there is none, the peer receives no
+    articles. Return None if the peer never belonged to this Outfeed.
+    """
     ours = parent_name(spec, outfeed.identity) == outfeed.metadata.name
     if not ours and entry.spec is None:
         return None

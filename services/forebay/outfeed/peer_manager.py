@@ -1,4 +1,4 @@
-"""Manages an outfeed's peers: adds, updates and detaches them as configured, and polls them every second."""
+"""Starts, updates and stops an outfeed's peers to match the configuration, and polls them."""
 
 import asyncio
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -23,9 +23,12 @@ from forebay.spill import Change, Spill, SpillError, StateEvent
 log = structlog.stdlib.get_logger(__name__)
 
 DETACH_GRACE = 1.0
-"""Seconds that a detached peer has to answer the articles in flight."""
+"""Seconds that a peer which was removed from the configuration has to answer the articles in flight."""
 MIN_DROPPED_AGE_MS = 2000
-"""Age below which `make_room` spares an article, so that peers that keep up lose none."""
+"""Minimum age in milliseconds of an article that may be dropped to free disk space.
+
+Newer articles are spared, so a peer that keeps up with the feed loses nothing.
+"""
 SCAN_BATCH = 2000
 """Feed log records to read at once when choosing the oldest articles."""
 
@@ -51,10 +54,13 @@ class PeerManager:
         )
         self._peers: dict[str, Peer] = {}
         self._names: dict[str, str] = {}
-        """The last name of each peer that this process has served, by data ID."""
+        """The most recent name of each peer that this process has run, by the ID of its stored articles."""
         self._pacer = DropPacer()
         self._cutoff = 0
-        """Position up to which `make_room` has dropped articles. What remains before it could not be dropped."""
+        """The feed log sequence number up to which articles have been dropped to free disk space.
+
+        The next search for articles to drop starts here, because any older ones that remain could not be dropped.
+        """
         self._purge_needed = False
         self._purge: asyncio.Task[None] | None = None
         spill.on_state(self._spill_changed)
@@ -80,7 +86,10 @@ class PeerManager:
         return {peer.number: peer.feed.checkpoint for peer in self._peers.values()}
 
     async def apply(self, wanted: Sequence[PeerOptions]) -> dict[str, FieldViolation]:
-        """Serve exactly these peers, and return the violations by name. The articles of all others are kept."""
+        """Run exactly these peers, and return the configuration errors by peer name.
+
+        All other peers are stopped, but their articles are kept.
+        """
         feedlog = self._storage.feedlog
         violations = await self._register(wanted)
         options = [option for option in wanted if option.name not in violations]
@@ -100,11 +109,14 @@ class PeerManager:
         return violations
 
     def stored(self) -> list[str]:
-        """Return the data IDs of all peers in the feed log, served or detached."""
+        """Return the storage IDs of all peers in the feed log, including the peers that no longer run."""
         return list(self._storage.feedlog.peers)
 
     def name_of(self, data_id: str) -> str:
-        """Return the name of a peer, or its data ID if this process has never served it."""
+        """Return the name of the peer whose articles are stored under `data_id`.
+
+        If that peer has not run in this process, its name is unknown and `data_id` is returned.
+        """
         return self._names.get(data_id, data_id)
 
     def count(self, data_id: str) -> int:
@@ -113,7 +125,10 @@ class PeerManager:
         return 0 if number is None else self._storage.feedlog.count_owed(number)
 
     async def erase(self, data_id: str) -> None:
-        """Delete the articles of a detached peer; its spool follows once Redis is available. Raises `DiskFullError`."""
+        """Delete the stored articles of a peer that no longer runs.
+
+        Its Redis streams are deleted once Redis is available. Raises `DiskFullError`.
+        """
         if data_id in self._storage.feedlog.peers:
             async for keys in self._storage.feedlog.remove_peer(data_id):
                 self._storage.store.remove(keys)
@@ -121,7 +136,10 @@ class PeerManager:
             self._purge_needed = True
 
     async def _register(self, options: Sequence[PeerOptions]) -> dict[str, FieldViolation]:
-        """Give each peer a number in the feed log, and return the failures by name."""
+        """Register the peers in the feed log, which gives each a number for the log's bitmaps.
+
+        Return the error of each peer that could not be registered, by peer name.
+        """
         # Register all in one write; one write per peer is too slow for hundreds. The loop reports failures.
         with suppress(OutfeedError, DiskFullError):
             await self._storage.feedlog.add_peers([option.data_id for option in options])
@@ -191,7 +209,7 @@ class PeerManager:
         await storage.reclaim()
 
     async def _next_cutoff(self, size: int) -> int:
-        """Return the feed log position before which another `size` bytes of articles wait."""
+        """Return the sequence number before which all articles must be dropped to free `size` more bytes."""
         feedlog, fan_out_head = self._storage.feedlog, self._masterfeed.fan_out.head
         latest = self._shared.now() - MIN_DROPPED_AGE_MS
         firsts = (next(feedlog.owed(peer.number, self._cutoff), fan_out_head) for peer in self._peers.values())
@@ -206,7 +224,11 @@ class PeerManager:
         return fan_out_head
 
     async def _purge_orphaned_spools(self) -> None:
-        """Delete the spools of peers that the feed log lacks. A spool only refers to articles in the feed log."""
+        """Delete the Redis streams of peers that have been removed from the feed log.
+
+        Those streams hold no article data, only references to articles that the feed log no longer keeps for those
+        peers.
+        """
         self._purge_needed = False
         try:
             owners = await self._spill.owners()

@@ -1,4 +1,7 @@
-"""Applies the restrictions of the NNTP listener from a configuration whose Secrets are not all usable."""
+"""Tightens the NNTP listener's access rules when a new configuration refers to an unusable Secret.
+
+Such a configuration cannot be applied as a whole, but its restrictions should still take effect.
+"""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -12,9 +15,11 @@ from forebay.util.networks import parse_network
 def restricted_access(
     access: ListenerAccess, wanted: NntpListener, passwords: Mapping[str, Secret]
 ) -> ListenerAccess | None:
-    """Apply a spec whose Secrets are not all usable to the rules in effect. Return None if it cannot be enforced.
+    """Return `access` restricted as the listener spec `wanted` asks, when some of its Secrets are unusable.
 
-    Users whose new password is not among `passwords` keep their previous one. No kind of restriction is lifted.
+    `passwords` has the passwords that could be read. A user whose new password is missing keeps the old one. If
+    `wanted` drops the network list, the login or TLS altogether, the old requirement stays. Return None if `wanted`
+    requires a login or TLS that cannot be enforced.
     """
     known = {**access.passwords, **passwords}
     kept = {user.username: known[user.username] for user in wanted.users or () if user.username in known}

@@ -61,7 +61,7 @@ POLL_SECONDS = 1.0
 MAINTENANCE_POLLS = 10
 SAMPLE_POLLS = 60
 STALLED_SECONDS = 30.0
-"""Duration of a write at which the disk is reported as stalled."""
+"""Seconds that articles must wait for a disk write before the status reports the disk as stalled."""
 SHUTDOWN_GRACE = 5.0
 """Seconds to wait at shutdown for replies to articles in flight."""
 
@@ -76,13 +76,16 @@ class OutfeedService(SpillingService[Outfeed, Selection]):
     rebuilds_backlogs = True
     watched = (f"{SERVICE}/ListPeers",)
     rule_fields: tuple[str, ...] = ()
-    """Released and now unused: `forebay.api.narrowing` decides what an invalid spec takes away."""
+    """Unused attribute that is kept for compatibility.
+
+    `forebay.api.narrowing` now decides which access an invalid spec revokes.
+    """
 
     @renamed(surroundings="environment", folder="directory")
     def __init__(
         self, identity: NamespacedName, directory: Path, environment: OutfeedEnvironment, clock: Clock | None = None
     ) -> None:
-        """`identity` is the Outfeed's namespace and name, and `directory` is its data directory."""
+        """Create the service. `identity` is the Outfeed's namespace and name, and `directory` is its data directory."""
         super().__init__(identity, directory, clock)
         self._environment = environment
         self._selector = Selector(identity, environment)
@@ -129,7 +132,11 @@ class OutfeedService(SpillingService[Outfeed, Selection]):
         return bool(selection.url or self._components)
 
     async def plan(self, document: ConfigDocument) -> Plan:
-        """Return the results that `apply` would give, and which peers it would detach or adopt."""
+        """Return what applying a configuration document would do, without applying it.
+
+        The plan has the result for each resource. It also lists the peers that would be stopped while their articles
+        are kept, and the peers that would take over stored articles.
+        """
         selection = self._select(document, dry_run=True)
         outfeed = selection.resource or self._applied
         if outfeed is None or not selection.present:
@@ -183,7 +190,8 @@ class OutfeedService(SpillingService[Outfeed, Selection]):
     async def _listen(self, components: OutfeedComponents, spec: OutfeedSpec, selection: Selection) -> str:
         """Start, update or stop the NNTP listener to match the spec. Return an error message, or "".
 
-        If a Secret is unusable, no listener starts, and a running one continues only if it can enforce the new rules.
+        If the spec refers to a Secret that cannot be used, no listener is started. A listener that is already running
+        keeps running only if it can enforce the spec's access restrictions without that Secret.
         """
         settings = None
         if wanted := spec.listeners.nntp:
@@ -219,7 +227,10 @@ class OutfeedService(SpillingService[Outfeed, Selection]):
         return ""
 
     async def _restrict(self, listener: Listener, wanted: NntpListener, selection: Selection) -> None:
-        """Apply the revocations of a change that cannot be applied whole."""
+        """Tighten who may use the running NNTP listener when its new configuration cannot be fully applied.
+
+        Only the new access restrictions take effect. If even that is impossible, the listener is stopped.
+        """
         passwords = usable_passwords(wanted, self._identity[0], selection.document)
         if access := restricted_access(listener.settings.access, wanted, passwords):
             listener.apply(replace(listener.settings, access=access))
@@ -309,7 +320,7 @@ class OutfeedService(SpillingService[Outfeed, Selection]):
                 if (refusal := self._listener and self._listener.refusal)
                 else ()
             ),
-            *(each for peer in self._components.peers for each in peer_degradations(peer)),
+            *(found for peer in self._components.peers for found in peer_degradations(peer)),
             *routing_degradations(self._components),
             *self._lifecycle.report.degradations(),
         ]
@@ -322,12 +333,12 @@ class OutfeedService(SpillingService[Outfeed, Selection]):
     def warnings(self) -> Sequence[Degradation]:
         """Report the peers that are behind, and the warnings about the Spill."""
         peers = self._components.peers if self._components else ()
-        behind = [each for peer in peers for each in peer_warnings(peer, self._clock.wall())]
+        behind = [found for peer in peers for found in peer_warnings(peer, self._clock.wall())]
         return [*behind, *super().warnings()]
 
 
 def _listener_problem(results: Iterable[ResourceResult], outfeed: tuple[str, str, str]) -> str:
-    violations = (each for result in results if result.identity == outfeed for each in result.violations)
+    violations = (found for result in results if result.identity == outfeed for found in result.violations)
     return ": ".join(("the NNTP listener is not running", *next(violations, ())))
 
 

@@ -1,4 +1,4 @@
-"""Service-wide Prometheus metrics of an outfeed. Per-peer metrics are in `peering.peermetrics`."""
+"""Service-wide Prometheus metrics of an outfeed. Per-peer metrics are in `peering.peer_metrics`."""
 
 from collections.abc import Iterable
 from itertools import chain

@@ -55,11 +55,14 @@ _OUTCOMES = {
 
 
 class OutfeedServicer(OutfeedServiceServicer):
-    """Validates requests and delegates to the masterfeed and the peers. The proto documents each call."""
+    """Implements the RPCs of the gRPC service OutfeedService, which are documented in its .proto file.
+
+    It validates each request, and passes it to the article intake (`Masterfeed`) or to the peers.
+    """
 
     def __init__(self, clock: Clock) -> None:
         self.masterfeed: Masterfeed | None = None
-        """None until the service is configured."""
+        """The masterfeed, or None until the service is configured."""
         self.peers: PeerManager | None = None
         self.components: OutfeedComponents | None = None
         self._clock = clock
@@ -179,7 +182,7 @@ class OutfeedServicer(OutfeedServiceServicer):
         components = _configured(self.components)
         withdrawal.check_message_ids(request.message_ids)
         results = await withdrawal.withdraw(components, request.message_ids)
-        waiting = {each.message_id for each in results if each.peers}
+        waiting = {result.message_id for result in results if result.peers}
         record_action("articles withdrawn", *current_client(), requested=len(results), waiting=len(waiting))
         await withdrawal.record(components)
         return pb.WithdrawResponse(withdrawals=results)
@@ -218,7 +221,10 @@ class _OfferPipeline:
         self._unanswered = 0
 
     def heartbeat(self) -> pb.OfferResponse | None:
-        """Return a response without news, if the client has asked for heartbeats and a batch is waiting."""
+        """Return an empty response to keep the Offer stream alive, or None if none should be sent.
+
+        One is sent only if the client has asked for heartbeats and is waiting for the results of a batch.
+        """
         return pb.OfferResponse() if self._wants_heartbeats and self._unanswered else None
 
     async def read(self, requests: AsyncIterator[pb.OfferRequest]) -> None:
@@ -266,7 +272,11 @@ def _unpack(request: pb.OfferRequest) -> tuple[list[bytes], Recipients]:
 
 
 def _runs(first: int, results: Sequence[IntakeResult]) -> Iterator[pb.Verdict]:
-    """Group verdicts into runs of equal outcome. Each rejected article gets its own run."""
+    """Convert the results of a batch of articles to protobuf `Verdict` messages.
+
+    Consecutive articles with the same result share one message. A rejected article always gets a message of its own,
+    which carries its reason and message ID.
+    """
     for verdict, run in groupby(results, key=attrgetter("verdict")):
         items = list(run)
         if verdict is not Verdict.REJECTED:
@@ -287,7 +297,11 @@ def _runs(first: int, results: Sequence[IntakeResult]) -> Iterator[pb.Verdict]:
 def explanation(
     masterfeed: Masterfeed, peers: PeerManager, content: bytes, *, wire: bool = False
 ) -> pb.ExplainResponse:
-    """Return the verdict that an article would get, and the routing decision for each peer."""
+    """Build the response to an Explain call, without storing the article.
+
+    It says whether the article would be accepted, and for each peer whether it would receive the article, or which rule
+    prevents that.
+    """
     article, result = masterfeed.evaluate(content, wire=wire)
     response = pb.ExplainResponse(
         outcome=_OUTCOMES[result.verdict], reason=result.reason, message_id=result.message_id.decode("ascii", "replace")
@@ -307,7 +321,7 @@ def _dead_letter_filter(
     request: pb.ListDeadLettersRequest | pb.ReplayDeadLettersRequest | pb.PurgeDeadLettersRequest,
 ) -> dead_letters_module.DeadLetterFilter:
     return dead_letters_module.DeadLetterFilter(
-        frozenset(each.encode() for each in request.message_ids), request.reason
+        frozenset(name.encode() for name in request.message_ids), request.reason
     )
 
 

@@ -1,4 +1,7 @@
-"""Acknowledges TCP input at once. INN uses Nagle's algorithm, so it sends no more until then, which can take 40 ms."""
+"""Sends a TCP acknowledgement immediately, instead of letting the kernel delay it by up to 40 ms.
+
+The INN news server uses Nagle's algorithm, so it sends no more data until it gets the acknowledgement.
+"""
 
 import asyncio
 import socket
@@ -6,7 +9,10 @@ from contextlib import suppress
 
 
 def acknowledge_now(transport: asyncio.BaseTransport) -> None:
-    """Send a TCP ACK. Not needed after a write, which carries one."""
+    """Ask the kernel to send a TCP ACK immediately.
+
+    This is not needed after writing to the socket, because the outgoing data carries the ACK.
+    """
     if connection := transport.get_extra_info("socket"):
         # Only an optimization, which not every Python build or kernel has.
         with suppress(AttributeError, OSError):

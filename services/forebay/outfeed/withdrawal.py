@@ -1,4 +1,7 @@
-"""Withdraws articles from all peers, by clearing their bits in the feed log as a final reply does."""
+"""Implements the Withdraw call, which cancels the delivery of articles to all peers.
+
+It marks the articles in the feed log as no longer needed.
+"""
 
 import asyncio
 from collections.abc import Sequence
@@ -16,7 +19,10 @@ RETRY_SECONDS = 5.0
 
 
 def check_message_ids(message_ids: Sequence[str]) -> None:
-    """Raise `InvalidArgumentError` unless these can be withdrawn in one call."""
+    """Validate the message IDs of a Withdraw request.
+
+    Raises `InvalidArgumentError` if there are too many, or if one is malformed.
+    """
     if len(message_ids) > MAX_MESSAGE_IDS:
         raise _invalid(f"{len(message_ids)} are over the limit of {MAX_MESSAGE_IDS}: use several calls")
     for message_id in map(str.encode, message_ids):
@@ -29,17 +35,20 @@ def _invalid(problem: str) -> InvalidArgumentError:
 
 
 async def withdraw(components: OutfeedComponents, message_ids: Sequence[str]) -> list[pb.Withdrawal]:
-    """Stop offering articles, and return the result for each. It is durable after `record`."""
+    """Cancel the delivery of these articles to all peers, and return the result for each message ID.
+
+    The cancellation survives a crash only after this module's function `record` has saved it.
+    """
     await components.masterfeed.written()
     await components.storage.finder.catch_up(components.masterfeed.fan_out.head)
     distinct = list(dict.fromkeys(message_ids))
     results: dict[str, pb.Withdrawal] = {}
     for first in range(0, len(distinct), BATCH):
-        results |= {each: _withdraw_one(components, each) for each in distinct[first : first + BATCH]}
+        results |= {name: _withdraw_one(components, name) for name in distinct[first : first + BATCH]}
         for peer in components.peers:
             peer.feed.withdrawals.settle()
         await asyncio.sleep(0)
-    return [results[each] for each in message_ids]
+    return [results[name] for name in message_ids]
 
 
 def _withdraw_one(components: OutfeedComponents, message_id: str) -> pb.Withdrawal:
@@ -63,7 +72,10 @@ def _withdraw_one(components: OutfeedComponents, message_id: str) -> pb.Withdraw
 
 
 async def record(components: OutfeedComponents) -> None:
-    """Make the withdrawals so far durable. Raises `ResourceExhaustedError`."""
+    """Flush the feed log, so that the articles cancelled by `withdraw` stay cancelled after a crash.
+
+    Raises `ResourceExhaustedError` if the disk is full.
+    """
     feedlog = components.storage.feedlog
     needed = feedlog.next_flush
     for _ in range(2):  # On a full disk, the first flush frees the reserve.

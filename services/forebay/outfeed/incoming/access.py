@@ -14,7 +14,10 @@ LOGIN_REQUIRED = b"480 login is required: send AUTHINFO USER and AUTHINFO PASS\r
 
 
 def feeder_address(host: str) -> str:
-    """Return the name of a feeder that has not logged in. It is the same on a dual-stack socket as on an IPv4 one."""
+    """Return the IP address that identifies a sending server before it logs in.
+
+    An IPv4-mapped address is converted to IPv4, so that dual-stack and IPv4 sockets give the same result.
+    """
     return host.removeprefix("::ffff:") if "." in host else host
 
 
@@ -27,7 +30,7 @@ class ListenerAccess:
     passwords: Mapping[str, Secret] = field(default_factory=dict)
     """Passwords by user name; empty requires no login."""
     tls: ssl.SSLContext | None = None
-    """The server's certificate. If it is set, TLS is required."""
+    """The TLS context with the listener's certificate. If it is set, clients must use TLS."""
     starttls: bool = False
     """Whether connections start in plain text and upgrade with STARTTLS."""
 
@@ -58,10 +61,14 @@ class FeederSession:
         on_failure: Callable[[], None] = lambda: None,
         on_login: Callable[[str], str] = lambda _: "",
     ) -> None:
-        """`on_failure` is called for each failed login. `on_login` returns why a user may not connect now, or ""."""
+        """Create the TLS and login state for a new connection.
+
+        `on_failure` is called for each failed login. `on_login` is called with the user name at a login. It returns the
+        reason to refuse that user, or "" to let the user in.
+        """
         self._on_login = on_login
         self.denial = b""
-        """The reply to every feeding command until the conditions are met; then empty."""
+        """The error reply to feeding commands while TLS or a login is still required, and otherwise empty."""
         self._on_failure = on_failure
         self._secure = access.implicit_tls
         self._user = ""
@@ -72,16 +79,19 @@ class FeederSession:
 
     @property
     def locked_out(self) -> bool:
-        """Whether too many logins have failed, or the user may not connect now."""
+        """Whether the connection must close, because too many logins failed or the user may not connect now."""
         return self._failures >= MAX_FAILED_LOGINS
 
     @property
     def capabilities(self) -> bytes:
-        """The capability line for the step that is required next, if any."""
+        """The CAPABILITIES line for STARTTLS or AUTHINFO if the client must do that next, or else empty."""
         return {TLS_REQUIRED: b"STARTTLS\r\n", LOGIN_REQUIRED: b"AUTHINFO USER\r\n"}.get(self.denial, b"")
 
     def apply(self, access: ListenerAccess) -> None:
-        """Check the session against new conditions. A change of its password ends a login."""
+        """Apply new access rules, and work out whether the client must now start TLS or log in.
+
+        A user whose password has changed must log in again.
+        """
         self._access = access
         if access.tls and not self._secure:
             self.denial = TLS_REQUIRED

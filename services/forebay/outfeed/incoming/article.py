@@ -1,13 +1,17 @@
-"""Parses and validates articles (RFC 5536), and converts them to the wire form in which they are stored and sent.
+"""Parses and validates news articles (RFC 5536), and converts them to NNTP's wire form.
 
-Parsing changes nothing, except for dot-stuffing. The parser accepts what INN relays, which is more than the RFCs
-allow:
+In wire form, a dot at the start of a line is doubled (dot-stuffing), and a line with a single dot ends the article.
+Articles are stored and sent in that form, and are not changed in any other way by parsing.
 
-- Only CRLF ends a line, and a bare CR or LF is text. The exception is a lone dot next to a bare LF: a peer could take
-  it for the end of the article, and the rest for commands. A NUL is rejected too.
-- Line length is unlimited; only the header block and the whole article have size limits.
-- A header needs a name without white space, a colon, and a space or tab. Any character set is allowed.
-- Mandatory headers must be non-empty and appear once. Of any other header, the first non-empty one counts.
+The parser accepts the articles that the INN news server relays, which is more than the RFCs allow:
+
+- Only CRLF ends a line. A CR or LF on its own is ordinary text.
+- An article is rejected if it contains a NUL, or a lone dot next to an LF without a CR. A peer could mistake that dot
+  for the end of the article, and run the remaining text as commands.
+- Lines may have any length. Only the header block and the whole article have size limits.
+- A header consists of a name without white space, then a colon, then a space or tab. Any character set is allowed.
+- Each mandatory header must appear once and have a value. If another header is repeated, its first non-empty value is
+  used.
 """
 
 import re
@@ -23,7 +27,7 @@ from forebay.outfeed.incoming.wire_form import TERMINATOR, checked_wire, to_wire
 from forebay.outfeed.token import message_key
 
 MAX_MESSAGE_ID_BYTES = 250
-"""RFC 3977 section 3.6."""
+"""Maximum length of a message ID in bytes (RFC 3977 section 3.6)."""
 
 _MAX_QUOTED_BYTES = 60
 _MAX_CACHED_BYTES = 1000
@@ -62,10 +66,11 @@ _USUAL_HEADERS = re.compile(
         _FOLDED,
     )
 )
-"""Validates a conventionally written header block and captures `_USUAL_VALUES` in one pass.
+"""A regular expression that quickly validates article headers in their most common form.
 
-Any other block is left to `_parse_unusual`, which is slower. At most one alternative matches a line, so a
-failure takes linear time.
+It captures the values of the headers in `_USUAL_VALUES`. Headers that do not match go to the slower `_parse_unusual`.
+
+Each line can match only one alternative of the expression, so even a failed match takes linear time.
 """
 _CONTROL_GROUPS = {verb: b"control." + verb for verb in (b"cancel", b"checkgroups", b"newgroup", b"rmgroup")}
 CONTROL_GROUPS = (b"control", *_CONTROL_GROUPS.values())
@@ -88,7 +93,7 @@ class Article(NamedTuple):
     """A validated article."""
 
     message_id: bytes
-    """Includes the angle brackets."""
+    """The article's Message-ID, with its angle brackets."""
     key: bytes
     """16-byte hash of the message ID."""
     groups: tuple[bytes, ...]
@@ -102,7 +107,7 @@ class Article(NamedTuple):
     wire: bytes
     """The article as stored and sent: dot-stuffed, and ending in CRLF, dot, CRLF."""
     control_group: bytes = b""
-    """For a control message, one of `CONTROL_GROUPS`."""
+    """For a control message, the group in which INN files it: one of `CONTROL_GROUPS`. Otherwise empty."""
 
     @property
     def size(self) -> int:
@@ -111,7 +116,7 @@ class Article(NamedTuple):
 
 
 _article: Callable[[Iterable[object]], Article] = partial(tuple.__new__, Article)
-"""Fast constructor: a named tuple's own is Python code."""
+"""A fast constructor for `Article`. A named tuple's own constructor is slower, because it is Python code."""
 
 
 def parse(content: bytes, *, limits: ArticleLimits, wire: bool) -> Article:
@@ -242,7 +247,7 @@ def _groups(value: bytes, limit: int) -> tuple[bytes, ...]:
 
 
 def _names(value: bytes) -> tuple[bytes, ...]:
-    """Split a list at commas and white space. Equal values return the same object, which speeds up later lookups."""
+    """Split a list at commas and white space. Results for short values are cached, which speeds up later lookups."""
     return _cached_names(value) if len(value) <= _MAX_CACHED_BYTES else _split_names(value)
 
 
@@ -252,7 +257,7 @@ def _split_names(value: bytes) -> tuple[bytes, ...]:
 
 _cached_names = lru_cache(8192)(_split_names)
 _cached_date = lru_cache(4096)(parse_date)
-"""In a busy feed, many articles were posted in the same second."""
+"""`parse_date` with a cache, because many articles of a busy feed were posted in the same second."""
 
 
 def _title(name: bytes) -> str:

@@ -5,10 +5,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 MAX_DISCONNECTED = 256
-"""Feeders without a connection whose statistics are kept."""
+"""Maximum number of disconnected feeders whose statistics are kept."""
 MAX_REJECTED_IDS = 50_000
 REJECTED_SECONDS = 3600.0
-"""Time for which a rejection is remembered."""
+"""Seconds for which the listener remembers the message ID of an article that it has rejected."""
 OUTCOME_CODES = {
     "accepted": (b"239", b"235"),
     "refused": (b"438", b"435"),
@@ -25,10 +25,10 @@ class FeederStats:
     connections: int = 0
     """Open connections."""
     refused_connections: int = 0
-    """Connections beyond the limit per feeder."""
+    """Number of connections refused for exceeding the limit per feeder."""
     received_bytes: int = 0
     answers: Counter[bytes] = field(default_factory=Counter)
-    """Replies sent, by code."""
+    """Number of replies sent to this server, by NNTP reply code."""
 
     @property
     def outcomes(self) -> dict[str, int]:
@@ -37,7 +37,7 @@ class FeederStats:
 
 
 class FeederTable:
-    """The statistics of the connected feeders, and of those that disconnected last."""
+    """Statistics of the servers that feed the NNTP listener, including recently disconnected ones."""
 
     def __init__(self) -> None:
         self._connected: dict[str, FeederStats] = {}
@@ -47,7 +47,10 @@ class FeederTable:
         return iter(sorted((*self._connected.values(), *self._disconnected.values()), key=lambda stats: stats.name))
 
     def join(self, name: str, limit: int) -> FeederStats | None:
-        """Count a feeder's new connection, or return None if it already has `limit`."""
+        """Count a new connection from the sending server `name`, and return that server's statistics.
+
+        If the server already has `limit` connections, count a refusal and return None.
+        """
         stats = self._connected.get(name) or self._disconnected.pop(name, None) or FeederStats(name)
         self._connected[name] = stats
         if stats.connections >= limit:
@@ -57,7 +60,10 @@ class FeederTable:
         return stats
 
     def leave(self, stats: FeederStats) -> None:
-        """Count the end of a connection."""
+        """Record that one of a sending server's connections has closed.
+
+        After the last one, keep the server's statistics only if it offered articles or was refused a connection.
+        """
         stats.connections -= 1
         if stats.connections:
             return
@@ -70,9 +76,10 @@ class FeederTable:
 
 
 class RejectedIds:
-    """Recently rejected message IDs, so that their articles are not transferred again. Times are in seconds.
+    """Remembers recently rejected message IDs, so that a sending server does not repeat their articles.
 
-    An ID is refused only to a feeder whose own copy was rejected: damaged copies must not keep out an intact one.
+    An ID is refused only to the server whose own copy was rejected, because a damaged copy must not keep out an intact
+    one. Times are in seconds.
     """
 
     def __init__(self) -> None:
@@ -90,5 +97,5 @@ class RejectedIds:
         return self._expiries.get((message_id, feeder), now) > now
 
     def clear(self) -> None:
-        """Forget all rejections, because the limits may have changed."""
+        """Forget all rejected message IDs, because the limits that rejected their articles may have changed."""
         self._expiries.clear()

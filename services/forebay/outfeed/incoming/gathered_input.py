@@ -1,37 +1,47 @@
-"""A feeder's unparsed input, gathered so that its whole window shares one commit."""
+"""Buffers the input from a sending news server, so that its pipelined articles share one disk sync."""
 
 import re
 
 from forebay.outfeed.incoming.wire_form import TERMINATOR
 
 GATHER_BYTES = 128 << 10
-"""Gathered input that is worth a commit of its own."""
+"""Bytes of buffered input at which its commands are run without waiting for more input."""
 
 _CHECK = b"CHECK <"
 _CHECKS = re.compile(rb"(?:CHECK <.*+\n)+")
 
 
 class GatheredInput:
-    """Estimates whether a window is complete. A wrong estimate changes when commands run, never their meaning."""
+    """Buffers the input from a sending server, and estimates whether more pipelined commands will follow.
+
+    The estimate only decides how long to wait before running the commands. It does not affect their results.
+    """
 
     def __init__(self) -> None:
         self._chunks: list[bytes] = []
         self._size = 0
         self._commands = 0
         self._window = 0
-        """Commands that were unanswered at the end of the last commit. With as many, the feeder sends no more."""
+        """The estimated number of commands that the sending server sends before it waits for replies.
+
+        It is updated whenever articles have been committed to disk.
+        """
 
     def __bool__(self) -> bool:
         return bool(self._size)
 
     @property
     def is_full(self) -> bool:
-        """Whether the input is too large to wait for more."""
+        """Whether so much input is buffered that its commands should be run without waiting for more."""
         return self._size >= GATHER_BYTES
 
     @property
     def expects_more(self) -> bool:
-        """Whether the input begins with an article, and is less than the window of a streaming feeder."""
+        """Whether more pipelined articles are likely to arrive, so that it is worth waiting for them.
+
+        This is true if the buffer begins with a TAKETHIS command, and holds fewer commands than the sender usually
+        sends before it waits for replies.
+        """
         is_partial = self._window > 1 and self._commands < self._window
         return is_partial and bool(self) and self._chunks[0].startswith(b"TAKETHIS")
 
@@ -43,11 +53,14 @@ class GatheredInput:
             self._commands += data.count(TERMINATOR) + data.count(_CHECK)
 
     def committed(self, commands: int) -> None:
-        """Measure the window at the end of a commit that answers this many commands."""
+        """Update the estimate of how many commands the sender sends before it waits for replies.
+
+        The new estimate is `commands`, the number that was just answered, plus the number still in the buffer.
+        """
         self._window = commands + self._commands
 
     def take_checks(self) -> bytes:
-        """Remove and return the CHECK commands at the start, whose replies need no commit."""
+        """Remove and return the CHECK commands at the start of the input, which need no disk write."""
         if not self or not self._chunks[0].startswith(_CHECK):
             return b""
         data = b"".join(self._chunks)
@@ -59,7 +72,7 @@ class GatheredInput:
         return data[:end]
 
     def take(self) -> bytes:
-        """Remove and return everything."""
+        """Remove and return all buffered input."""
         data = b"".join(self._chunks)
         self._chunks.clear()
         self._size = self._commands = 0

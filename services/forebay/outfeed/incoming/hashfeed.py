@@ -6,7 +6,7 @@ from hashlib import md5
 
 @dataclass(frozen=True, slots=True)
 class HashShare:
-    """The articles for which `hash % modulus + 1` is between `first` and `last`, inclusive.
+    """A share of a feed: articles for which `hash % modulus + 1` is from `first` to `last`, inclusive.
 
     The hash is 32 bits of the message ID's MD5, starting `offset` bytes above the lowest. This matches INN's Q flag and
     Diablo's hashfeed.
@@ -17,7 +17,7 @@ class HashShare:
     modulus: int
     offset: int = 0
     sums: bool = False
-    """Use the sum of the message ID's bytes as the hash, like INN's `Q@` and Diablo before 5.1."""
+    """Whether the hash is the sum of the message ID's bytes, as with INN's `Q@` and Diablo before 5.1."""
 
     def position(self, message_id: bytes) -> int:
         """Return an article's bucket, from 1 to `modulus`."""
@@ -35,6 +35,6 @@ def message_digest(message_id: bytes) -> bytes:
 
 
 def hash_value(digest: bytes, offset: int) -> int:
-    """Return 32 bits of a digest, starting `offset` bytes above the lowest."""
+    """Return four bytes of `digest` as a big-endian integer: those that precede its last `offset` bytes."""
     end = len(digest) - offset
     return int.from_bytes(digest[end - 4 : end], "big")

@@ -27,14 +27,16 @@ _MAX_CELLS = 1 << 24
 
 
 class DayFilter:
-    """An in-memory filter that narrows a lookup to the days that may contain a key, which is usually none.
+    """A Bloom-like filter that tells which days of the duplicate history may contain a message ID.
 
-    A key's low bits select a one-byte cell. Each bit of the cell stands for a span of days, and is cleared once all
-    days of that span have expired.
+    For a new ID, the answer is usually that none does.
+
+    The low bits of the ID's hash select one byte of the filter. Each bit of that byte stands for a range of days. A bit
+    is cleared once all days of its range have expired.
     """
 
     def __init__(self, days: int, keys_per_day: int) -> None:
-        """`days` is the maximum number of days retained at once."""
+        """Create an empty filter for a history of at most `days` days, with about `keys_per_day` IDs per day."""
         # The retained period can start inside a span, so it touches one more span than it fills.
         self._days_per_span = -(-days // (_SPANS - 1))
         self.cells = bytearray(_MIN_CELLS)
@@ -42,20 +44,23 @@ class DayFilter:
         self.fit(keys_per_day)
 
     def span(self, day: int) -> int:
-        """Return the bit for the span that contains a day."""
+        """Return the bit mask that represents `day` in the filter. Each bit stands for a range of consecutive days."""
         return 1 << (day // self._days_per_span) % _SPANS
 
     def fit(self, keys_per_day: int) -> None:
-        """Grow the filter for this many keys per day.
+        """Enlarge the filter until it is big enough for `keys_per_day` message IDs per day.
 
-        Doubling copies the cells, which can add false positives but never false negatives.
+        The filter grows by appending a copy of itself. That can cause more false positives, but no false negatives.
         """
         while len(self.cells) < min(keys_per_day * _CELLS_PER_KEY, _MAX_CELLS):
             self.cells = self.cells * 2
         self.mask = len(self.cells) - 1
 
     def clear(self, spans: int) -> None:
-        """Clear the spans given as a bitmap."""
+        """Remove expired days from the filter.
+
+        `spans` is a bit mask in which each bit stands for a range of days to remove.
+        """
         self.cells = self.cells.translate(bytes(byte & ~spans for byte in range(256)))
 
 
@@ -67,9 +72,12 @@ class History:
     """
 
     def __init__(self, directory: Path, remember: timedelta) -> None:
-        """Use `open`."""
+        """Create an empty history. Use `open` instead, which loads the files."""
         self.dirty = not (directory / _CLEAN).exists()
-        """Whether the last process exited without closing it. Recent keys may then be missing: call `rebuild`."""
+        """Whether the previous process exited without closing the history of message IDs.
+
+        Recent IDs may then be missing, so `rebuild` must be called.
+        """
         self.damaged: list[str] = []
         """Names of corrupt files that were renamed and skipped."""
         self._directory = directory
@@ -145,7 +153,10 @@ class History:
         self.dirty = False
 
     def date_problem(self, date_ms: int | None, now: int) -> str:
-        """Return why duplicates cannot be detected for an article with this date, or "" if they can."""
+        """Return the reason to reject an article because of its date, or "" if the date is acceptable.
+
+        Duplicates cannot be detected if the date is invalid, older than the history, or over a day in the future.
+        """
         if date_ms is None:
             return "header Date is not a valid date"
         if date_ms < now - self._remembered_ms:
@@ -171,10 +182,10 @@ class History:
         return sum(table.count for table in expired)
 
     def flush(self) -> None:
-        """Sync all keys added so far to disk. Call it from a worker thread.
+        """Sync all message ID hashes added so far to disk. Call it from a worker thread.
 
-        Raises `OSError`, and then always: another sync would succeed without writing the keys, which only `rebuild`
-        does after the next start.
+        Raises `OSError` if the sync fails, and again on every later call, because a second sync would succeed without
+        writing the hashes. Only `rebuild` restores them, after the next start.
         """
         if self._sync_error:
             raise self._sync_error
@@ -219,7 +230,7 @@ class History:
             cells[first & mask] |= span
 
     def _grow(self, tables: list[IdTable], count: int, day: int) -> None:
-        """Add a table for a day. Raises `OSError`."""
+        """Add a hash table file for one day's message IDs, with room for `count` more IDs. Raises `OSError`."""
         held = sum(table.count for table in tables or self._days.get(day - 1, []))
         slots = _MIN_SLOTS
         while slots < min(2 * held, _MAX_SLOTS) or slots < 2 * count:
@@ -232,7 +243,11 @@ class History:
         self._index_candidates()
 
     def _index_candidates(self) -> None:
-        """Precompute the tables to search, newest first, for each possible filter cell."""
+        """Precompute the list of hash tables to search for each possible answer of the day filter.
+
+        That filter is like a Bloom filter, and tells on which days a message ID may have been seen. Each list has the
+        newest table first.
+        """
         tables = [table for day in sorted(self._days, reverse=True) for table in reversed(self._days[day])]
         spans = [(table, self._filter.span(table.day)) for table in tables]
         self._candidates = [tuple(table for table, span in spans if span & spans_met) for spans_met in range(256)]

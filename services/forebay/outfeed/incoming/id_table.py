@@ -33,16 +33,26 @@ class TableDamagedError(OutfeedError):
 
 
 def halves(key: bytes) -> tuple[int, int]:
-    """Split a key into two integers. The first is never 0, which marks a free slot."""
+    """Split a 16-byte message ID hash into two integers.
+
+    The first is never 0, because 0 marks a free slot in the hash table.
+    """
     first, second = unpack_key(key)
     return first or 1, second
 
 
 class IdTable:
-    """A table that holds some or all of one day's keys."""
+    """A hash table in a file, which holds hashes of message IDs that arrived on one day.
+
+    A day can have several tables.
+    """
 
     def __init__(self, path: Path, descriptor: int, day: int, slots: int) -> None:
-        """Take ownership of the descriptor. Use `create` or `open` instead."""
+        """Memory-map an open hash table file.
+
+        The table becomes responsible for closing `descriptor`. To get a table, call `IdTable.create` or `IdTable.open`
+        rather than this constructor.
+        """
         self.path = path
         self.day = day
         self.slots = slots
@@ -71,7 +81,10 @@ class IdTable:
 
     @classmethod
     def open(cls, path: Path) -> "IdTable":
-        """Open an existing table. `count` is valid only after `firsts` is consumed. Raises `TableDamagedError`."""
+        """Open an existing hash table file.
+
+        Its `count` is valid only after the caller has iterated over `firsts`. Raises `TableDamagedError`.
+        """
         descriptor = os.open(path, os.O_RDWR | os.O_CLOEXEC)
         try:
             return cls(path, descriptor, *_read_header(descriptor))
@@ -80,7 +93,7 @@ class IdTable:
             raise
 
     def has(self, first: int, second: int) -> bool:
-        """Return whether the table contains a key, given as its `halves`."""
+        """Return whether the table contains a key, which is given as its two integer halves."""
         words = self._words
         at = (first & self._first_mask) << 1
         while word := words[at]:
@@ -90,7 +103,10 @@ class IdTable:
         return False
 
     def add(self, keys: Sequence[tuple[int, int]]) -> None:
-        """Add new keys, each given as its `halves`. The table must have capacity."""
+        """Insert new message ID hashes, each given as a pair of 64-bit integers.
+
+        The caller must make sure that the table has room for them.
+        """
         words, first_mask, word_mask = self._words, self._first_mask, self._word_mask
         for first, second in keys:
             at = (first & first_mask) << 1
@@ -102,11 +118,17 @@ class IdTable:
         self.count += len(keys)
 
     def capacity(self, overfill: bool = False) -> int:
-        """Return how many more keys fit while lookups stay fast or, with `overfill`, while they still terminate."""
+        """Return how many more keys the hash table can take before it reaches its target load factor.
+
+        With `overfill`, use the maximum load factor, at which lookups are slower but still terminate.
+        """
         return int(self.slots * (_MAX_LOAD if overfill else _TARGET_LOAD)) - self.count
 
     def firsts(self) -> Iterator[int]:
-        """Yield the first half of every key, and recompute `count`."""
+        """Yield the first half (8 bytes) of every message ID hash in the table, as an integer.
+
+        As a side effect, set `count` to the number of hashes found.
+        """
         self.count = 0
         for start in range(0, 2 * self.slots, 2 * _SCANNED_SLOTS):
             found = [word for word in self._words[start : start + 2 * _SCANNED_SLOTS : 2].tolist() if word]
@@ -129,7 +151,10 @@ class IdTable:
 
 
 def _read_header(descriptor: int) -> tuple[int, int]:
-    """Return the day and slot count. Raises `TableDamagedError`."""
+    """Read a hash table file's header, and return the day that it covers and its number of slots.
+
+    Raises `TableDamagedError`.
+    """
     raw = os.pread(descriptor, _HEADER.size + _CHECKSUM.size, 0)
     if len(raw) < _HEADER.size + _CHECKSUM.size:
         raise TableDamagedError("the file is shorter than its header")

@@ -37,11 +37,11 @@ class IntakeResult(NamedTuple):
     reason: str = ""
     """Reason for a rejection, in one line of printable ASCII."""
     message_id: bytes = b""
-    """Empty if unknown."""
+    """The article's message ID, or empty if it is unknown."""
 
 
 class Intake(Protocol):
-    """A consumer of incoming articles."""
+    """The interface through which the NNTP listener checks message IDs and submits incoming articles."""
 
     def wanted(self, message_ids: Sequence[bytes]) -> list[CheckResult]:
         """Return, for each message ID, whether the sender should send the article."""

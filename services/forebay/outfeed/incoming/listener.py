@@ -27,15 +27,27 @@ from forebay.runtime.network.address import Address
 from forebay.util.plurals import Count
 
 MAX_PENDING_BYTES = 4 << 20
-"""Bytes of articles awaiting verdicts at which a connection stops reading."""
+"""A connection stops reading when this many bytes of its articles wait to be accepted or rejected."""
 MAX_PENDING_BATCHES = 64
-"""Batches awaiting verdicts at which a connection stops reading."""
+"""Maximum number of command batches that may wait for their replies on one connection.
+
+At this limit, the connection stops reading input.
+"""
 MAX_TOTAL_PENDING_BYTES = 64 << 20
-"""Bytes awaiting verdicts on all connections at which those that contribute to them stop reading."""
+"""Limit on the bytes of articles, over all connections, that wait to be accepted or rejected.
+
+At this limit, every connection that has such articles stops reading.
+"""
 MAX_BUFFERED_BYTES = 384 << 20
-"""Bytes of articles in memory, complete or not, above which connections with an incomplete one are closed."""
+"""Limit on the bytes of incoming articles in memory, both complete and partly received.
+
+Above it, the listener frees memory by closing connections that are in the middle of an article.
+"""
 GATHER_SECONDS = 0.002
-"""Longest wait for the rest of a feeder's window. The event loop's timers can fire a millisecond early."""
+"""Maximum seconds to wait for more pipelined commands before running those already received.
+
+The actual wait can be shorter, because the event loop's timers can fire a millisecond early.
+"""
 CLOSE_SECONDS = 10.0
 """Time that a feeder has to read the last replies of a closing connection."""
 TLS_SHUTDOWN_SECONDS = 5.0
@@ -51,13 +63,13 @@ class ListenerSettings:
 
     address: str = "127.0.0.1"
     port: int = 1119
-    """0 selects a free port."""
+    """TCP port to listen on. 0 selects a free port."""
     max_article_bytes: int = 1_000_000
     """Maximum size in wire form. Larger articles are rejected without being buffered."""
     connections: int = 200
     """Maximum number of open connections. Further ones are greeted with 400."""
     connections_per_feeder: int = 100
-    """The same for one user or, before or without a login, one IP address."""
+    """Maximum number of open connections of one user or, before or without a login, one IP address."""
     idle_seconds: float = 600.0
     """Time without a command after which a connection is closed with 400."""
     login_seconds: float = 30.0
@@ -66,7 +78,10 @@ class ListenerSettings:
 
     @property
     def endpoint(self) -> tuple[str, int, bool]:
-        """The settings that cannot change while the listener runs."""
+        """The listen address, the port, and whether connections start with TLS.
+
+        Changing any of them requires a new listener.
+        """
         return self.address, self.port, self.access.implicit_tls
 
 
@@ -80,7 +95,7 @@ class ListenerCounts:
     """Articles cut short by a disconnect."""
     bytes_read: int = 0
     answers: Counter[bytes] = field(default_factory=Counter)
-    """Replies sent, by code."""
+    """Number of replies that the listener has sent, by NNTP reply code."""
     feeders: FeederTable = field(default_factory=FeederTable)
 
 
@@ -96,17 +111,23 @@ class ListenerContext:
     rejected: RejectedIds = field(default_factory=RejectedIds)
     refusals: Refusals = field(default_factory=lambda: Refusals(SystemClock(), DEGRADATIONS, "feeder refused"))
     pending_bytes: int = 0
-    """Bytes of articles awaiting verdicts."""
+    """Total bytes of the received articles that have not been accepted or rejected yet."""
     partial_bytes: int = 0
-    """Bytes of incomplete articles."""
+    """Total bytes buffered for articles that are only partly received."""
     takes: set[asyncio.Task[None]] = field(default_factory=set)
-    """Batches being stored. They run to completion even if their connection closes."""
+    """The running tasks that store received articles, one task per batch.
+
+    A task runs to completion even if the connection that received its articles closes.
+    """
     denials: ThrottledLog = field(default_factory=lambda: ThrottledLog("feeder denied", rate=DETAILED))
     draining: str = ""
-    """Reason for which the listener is closing, if it is. A TLS handshake may still complete meanwhile."""
+    """The reason why the listener is shutting down, or "" if it is not.
+
+    A connection that finishes its TLS handshake during the shutdown is closed with this reason.
+    """
 
     def refused(self, reason: str, problem: str, peer: str) -> None:
-        """Count and report a connection that exceeds a limit."""
+        """Count and report an incoming connection that was refused because of a connection limit."""
         self.counts.refused_connections += 1
         self.refusals.record(reason, problem, peer)
 
@@ -130,7 +151,7 @@ class FeederConnection(asyncio.Protocol):
         self._securing: asyncio.Task[None] | None = None
         """The STARTTLS handshake, while it runs."""
         self._early = b""
-        """Decrypted input that arrived before the handshake task could switch the transport."""
+        """Decrypted input that arrived before the STARTTLS task had installed the TLS transport."""
         self._batches: deque[ReplyBatch] = deque()
         self._pending_bytes = 0
         self._partial_bytes = 0
@@ -165,7 +186,10 @@ class FeederConnection(asyncio.Protocol):
             transport.write(b"200 Forebay ready, streaming supported\r\n")
 
     def _join(self, feeder: str) -> str:
-        """Count the connection as a feeder's, or return why it may not have another."""
+        """Count this connection toward the connection limit of the sending server `feeder`.
+
+        Return an error message if that server already has too many connections, and otherwise "".
+        """
         limit = self._context.settings.connections_per_feeder
         self._leave()
         self._stats, self._server.feeder = self._context.counts.feeders.join(feeder, limit), feeder
@@ -199,7 +223,11 @@ class FeederConnection(asyncio.Protocol):
             acknowledge_now(self._transport)  # innfeed holds back the rest of its window until then.
 
     def _advance(self) -> None:
-        """Run the gathered commands, unless their replies have to wait anyway, or the window is incomplete."""
+        """Run the buffered NNTP commands now, or wait so that more of them can be run together.
+
+        It waits while this connection's earlier articles are being stored, or while more input is expected, unless the
+        buffer is full.
+        """
         gathered = self._gathered
         if self._pending_bytes and not gathered.is_full:
             return
@@ -210,7 +238,7 @@ class FeederConnection(asyncio.Protocol):
             self._gather_timer = self._loop.call_later(GATHER_SECONDS, self._process)
 
     def _process(self) -> None:
-        """Run the commands in the gathered input."""
+        """Run the NNTP commands that have been buffered so far."""
         if self._gather_timer:
             self._gather_timer.cancel()
             self._gather_timer = None
@@ -236,7 +264,10 @@ class FeederConnection(asyncio.Protocol):
         self._partial_bytes = size
 
     def _limit_memory(self) -> None:
-        """Give up the incomplete articles that have stalled longest. Pausing instead could leave none able to end."""
+        """Drop the longest-stalled incomplete articles until the listener is within its memory limit.
+
+        Pausing the connections instead could leave all of them unable to finish.
+        """
         context = self._context
         while context.partial_bytes and context.partial_bytes + context.pending_bytes > MAX_BUFFERED_BYTES:
             holders = [feeder for feeder in context.feeders if feeder._partial_bytes]
@@ -252,7 +283,11 @@ class FeederConnection(asyncio.Protocol):
         self._finish(ReplyBatch.ending("too many articles are arriving at once, try again later"))
 
     def eof_received(self) -> bool:
-        """Answer the commands of a sender that has closed its side. The event loops cannot do so over TLS."""
+        """Handle the end of the sender's input: answer its remaining commands, then close the connection.
+
+        A TLS connection is closed without waiting for those replies, because asyncio and uvloop cannot write to a
+        half-closed TLS connection.
+        """
         self._process()
         if self._securing or self._transport.get_extra_info("ssl_object"):
             return False
@@ -286,7 +321,7 @@ class FeederConnection(asyncio.Protocol):
         self.closed.set()
 
     def apply(self, settings: ListenerSettings) -> None:
-        """Apply new settings, and end the connection if they no longer admit it."""
+        """Apply new listener settings, and close this connection if the new access rules exclude its client."""
         self.reader.max_article_bytes = settings.max_article_bytes
         denial = self._session.denial
         self._session.apply(settings.access)
@@ -362,7 +397,11 @@ class FeederConnection(asyncio.Protocol):
         task.add_done_callback(self._context.takes.discard)
 
     async def _store(self, batch: ReplyBatch, size: int) -> None:
-        """Reply within the task, so that the feeder prepares its next window while the peers are served."""
+        """Store a batch of received articles, and send the replies to the server that sent them.
+
+        The replies are sent directly from this task. The sender can then already transmit its next articles while these
+        are being forwarded to the peers.
+        """
         try:
             results = await self._context.intake.take(batch.articles)
         except asyncio.CancelledError:
@@ -383,7 +422,10 @@ class FeederConnection(asyncio.Protocol):
         self._advance()
 
     def _flush(self) -> None:
-        """Send replies, up to the first batch that still awaits its verdicts."""
+        """Send the finished replies in order.
+
+        Stop at the first batch whose articles have not been accepted or rejected yet.
+        """
         answers: list[bytes] = []
         closing = securing = False
         while self._batches and self._batches[0].ready and not closing:
@@ -470,7 +512,7 @@ class Listener:
     @property
     def refusal(self) -> str:
         """Why a connection was recently refused at a limit; empty if none was."""
-        return "; ".join(each.message for each in self._context.refusals.degradations())
+        return "; ".join(found.message for found in self._context.refusals.degradations())
 
     async def start(self) -> None:
         """Start listening. Raises `OSError` if the address is unavailable."""
@@ -497,25 +539,29 @@ class Listener:
             self._context.refusals.record("HANDSHAKE_FAILED", f"the handshake failed: {error!r}", peer_name(peer))
 
     def _select_certificate(self, connection: ssl.SSLSocket | ssl.SSLObject, *_: object) -> None:
-        """Give each handshake the current certificate, so that a renewal needs no new socket."""
+        """Make a TLS handshake use the current certificate, so that renewing it needs no new listening socket."""
         if tls := self.settings.access.tls:
             connection.context = tls
 
     def apply(self, settings: ListenerSettings) -> None:
-        """Apply new settings, including to open connections. Their `endpoint` must be the same."""
+        """Apply new settings to the listener and its open connections.
+
+        The address, the port and the use of implicit TLS must be unchanged.
+        """
         self._context.settings = settings
         self._context.rejected.clear()
         for feeder in list(self._context.feeders):
             feeder.apply(settings)
 
     def poll(self) -> None:
-        """Report suppressed warnings. Call periodically."""
+        """Log a summary of the warnings that were suppressed by rate limiting. Call this periodically."""
         self._context.denials.poll()
 
     async def drain(self, reason: str) -> None:
-        """Stop accepting connections and commands, answer pending commands, and close each connection with 400.
+        """Stop accepting connections and commands, answer pending commands, and close connections with 400.
 
-        Returns once all connections are closed and all articles are settled. If cancelled, aborts the remaining ones.
+        Return once all connections are closed and all articles in progress are stored or refused. If it is cancelled,
+        the remaining connections are aborted.
         """
         if self._acceptor is None:
             return

@@ -9,7 +9,7 @@ from forebay.outfeed.incoming.article import MAX_MESSAGE_ID_BYTES
 from forebay.outfeed.incoming.wire_form import LARGE_BYTES, TERMINATOR, find_terminator
 
 MAX_LINE_BYTES = 512
-"""Includes the CRLF (RFC 3977 section 3.1)."""
+"""Maximum length of a command line in bytes, including the CRLF (RFC 3977 section 3.1)."""
 
 _OVERLAP = len(TERMINATOR) - 1
 _TAKETHIS = re.compile(rb"TAKETHIS ([!-~]{1,%d}+)\r\n" % MAX_MESSAGE_ID_BYTES)
@@ -20,17 +20,20 @@ class Command(NamedTuple):
     """One command, with its article if it has one."""
 
     verb: bytes
-    """In upper case; empty for an empty line."""
+    """The command's name in upper case, or empty for an empty line."""
     argument: bytes
     """The rest of the line, stripped; empty if the line is too long."""
     body: bytes | None = None
-    """The article of a TAKETHIS or an accepted IHAVE, in wire form with its terminator."""
+    """The article that came with a TAKETHIS or IHAVE command, or None if there is none.
+
+    It is as sent over NNTP: dot-stuffed, and with the final dot line.
+    """
     error: str = ""
     """Reason that the line or article is unusable. If set, the body is empty."""
 
 
 _command: Callable[[Iterable[object]], Command] = partial(tuple.__new__, Command)
-"""Fast constructor: a named tuple's own is Python code."""
+"""A fast constructor for `Command`. A named tuple's own is slower, because it is Python code."""
 
 
 class CommandReader:
@@ -43,7 +46,7 @@ class CommandReader:
         self.max_article_bytes = max_article_bytes
         self._rest = b""
         self._rest_at = 0
-        """Offset of the unparsed input in `_rest`. It spares a copy after each of many pipelined IHAVEs."""
+        """Offset of the unparsed input in `_rest`. It avoids copying the buffer after each pipelined IHAVE."""
         self._sending: Command | None = None
         self._chunks: list[bytes] = []
         self._size = 0

@@ -6,16 +6,19 @@ MAX_LINE_BYTES = 998
 
 _PATH_TABLE = re.sub(rb"[^0-9a-z._:-]", b"!", bytes(range(256)).lower())
 _SPACE, _TAB = b" \t"
-"""As numbers, which `in` finds several times faster than one-byte strings."""
+"""The byte values of a space and a tab. `in` finds numbers several times faster than one-byte strings."""
 _BLANKS_BEFORE_SITE = re.compile(rb"(?<![0-9A-Za-z._-])[ \t]+")
 _VALUE = re.compile(rb"(?i)(?:\A|\r\n)(\.?path:)(?:[ \t]|\r\n[ \t])+([^\r \t][^\r]*)")
 
 
 def sites(path: bytes) -> list[bytes]:
-    """Split a Path into lower-case entries, since case is not significant (RFC 5536 section 3.1.5).
+    """Split an article's Path header into its entries, which name the servers that it has passed through.
 
-    Follows INN, so that its limits and exclusions carry over: any character that a site name cannot contain ends an
-    entry, and the tail entry, diagnostics such as `.POSTED` and the empty entry of `!!` all count.
+    Entries are returned in lower case, because case is not significant (RFC 5536 section 3.1.5).
+
+    The header is split as the INN news server does it, so that hop limits and exclusions copied from INN have the same
+    effect. An entry ends at any character that is not allowed in a site name. The result also includes the last entry,
+    markers such as `.POSTED`, and the empty entry in `!!`.
     """
     if _SPACE in path or _TAB in path:
         path = _BLANKS_BEFORE_SITE.sub(b"", path)
@@ -23,12 +26,16 @@ def sites(path: bytes) -> list[bytes]:
 
 
 def count_hops(path: bytes, entries: list[bytes]) -> int:
-    """Return the number of hops in a Path, given its `sites`. INN also splits the IPv6 address of a diagnostic."""
+    """Return the number of hops in a Path header. `entries` is the same header split into entries.
+
+    The count is the number of entries plus the number of colons. This matches the INN news server, which also splits
+    IPv6 addresses at their colons.
+    """
     return len(entries) + path.count(b":")
 
 
 def relays(entries: list[bytes]) -> list[bytes]:
-    """Return those `sites` of a Path that have had the article.
+    """Return the entries of a Path header that name servers which have relayed the article.
 
     The poster chooses the last entry and those after `.POSTED`, so RFC 5537 (section 3.6) does not count them.
     """

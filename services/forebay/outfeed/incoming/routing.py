@@ -22,22 +22,25 @@ _CACHED_PATHS = 4096
 
 _TraitKey = tuple[int, int, frozenset[str], bytes]
 _Hash = tuple[int, int, bool]
-"""Modulus, offset, and whether the hash is a byte sum."""
+"""The parameters of a message ID hash that divides articles among peers.
+
+They are the modulus, the byte offset in the digest, and whether the sum of the ID's bytes is used instead of a digest.
+"""
 
 
 class RoutingDecision(NamedTuple):
-    """The routing decision for one peer."""
+    """Whether one peer receives an article and, if not, which routing rule excludes the article."""
 
     peer: int
     refusal: Refusal | None
-    """None if the peer wants the article."""
+    """The rule that excludes the article, or None if the peer wants it."""
 
 
 class Ranges:
     """Maps a number to the bitmap of the peers whose range contains it, by binary search."""
 
     def __init__(self, ranges: Iterable[tuple[int, int | None, int]]) -> None:
-        """`ranges` holds inclusive (low, high, bitmap) tuples. A `high` of None is unbounded."""
+        """Build the table from inclusive (low, high, bitmap) tuples. A `high` of None is unbounded."""
         edges: defaultdict[int, int] = defaultdict(int)
         items = list(ranges)
         for low, high, _ in items:
@@ -55,14 +58,14 @@ class Ranges:
 
 
 class Routing:
-    """The compiled rules of all peers. Immutable and cheap to rebuild on a configuration change.
+    """Decides which peers receive an article, using the compiled routing rules of all peers.
 
-    Results that depend only on newsgroups and distributions are cached per newsgroup and per combination, and
-    those for a Path per value.
+    It is immutable, and is cheap to rebuild when the configuration changes. It caches its results for each newsgroup,
+    for each combination of newsgroups and distributions, and for each Path header.
     """
 
     def __init__(self, rules: Iterable[PeerRules]) -> None:
-        """Raises `ValueError` if two peers have the same number."""
+        """Compile the peers' rules. Raises `ValueError` if two peers have the same number."""
         items = sorted(rules, key=lambda rule: rule.number)
         peers = {rule.number: rule for rule in items}
         if len(peers) != len(items):
@@ -133,7 +136,10 @@ class Routing:
         return peers
 
     def _match(self, group: bytes) -> tuple[int, int]:
-        """Return the peers that want a newsgroup, and those for which it is poisoned."""
+        """Return two bitmaps of peers for a newsgroup: those that want it, and those that poison it.
+
+        A peer that poisons a group with an `@` pattern gets no article that is posted to it.
+        """
         wanting = poisoning = 0
         for wildmat, peers in self._wildmats.items():
             if (found := wildmat.match(group)) is Match.YES:
@@ -163,7 +169,10 @@ class Routing:
         return peers
 
     def _by_traits(self, traits: ArticleTraits) -> int:
-        """Return the peers whose trait rules accept the article. Cached per combination of traits."""
+        """Return the bitmap of the peers that accept an article's type, followup groups and originator.
+
+        The result is cached.
+        """
         key = (traits.followups, traits.spread, traits.kinds, traits.originator)
         peers = self._trait_cache.get(key)
         if peers is None:
@@ -183,7 +192,10 @@ class Routing:
 
 
 def _hash_tables(rules: list[PeerRules]) -> list[tuple[_Hash, Ranges]]:
-    """Build one range table for each hash method in use."""
+    """Build the lookup tables that map the hash of a message ID to the peers that receive the article.
+
+    Peers can hash message IDs in different ways, so there is one table for each way in use.
+    """
     tables: defaultdict[_Hash, list[tuple[int, int | None, int]]] = defaultdict(list)
     for rule in rules:
         for share in rule.hashfeed:

@@ -28,7 +28,10 @@ class PeerRules:
     """The routing rules of one peer. For each maximum, None means no limit."""
 
     number: int
-    """The peer's bit in a bitmap, from 0; numbers may have gaps."""
+    """The peer's number, from 0, which is its bit position in bitmaps of peers.
+
+    The numbers of the peers need not be consecutive.
+    """
     groups: str = "*"
     """Comma-separated newsgroup patterns, optionally prefixed with `!` or `@`."""
     required_groups: str = ""
@@ -42,7 +45,7 @@ class PeerRules:
     exclude_path: frozenset[str] = frozenset()
     """Articles with one of these sites in Path are excluded. Case-insensitive."""
     min_size: int = 0
-    """In bytes in wire form, like `max_size`."""
+    """Minimum article size in bytes in wire form. `max_size` is measured in the same way."""
     max_size: int | None = None
     min_crossposts: int = 0
     """Minimum number of newsgroups."""
@@ -50,7 +53,7 @@ class PeerRules:
     max_followups: int | None = None
     """Maximum number of groups that a followup would go to."""
     max_spread: int | None = None
-    """Maximum of the number of groups plus the square of the number of followup groups."""
+    """Limit on an article's number of groups plus the square of its number of followup groups."""
     min_hops: int = 0
     """Minimum number of sites in Path."""
     max_hops: int | None = None
@@ -61,9 +64,12 @@ class PeerRules:
     unnamed_originator: bool = False
     """Whether articles without an originator pass the `originators` rule."""
     hashfeed: tuple[HashShare, ...] = ()
-    """Hash shares, of which an article must belong to one. Empty accepts all."""
+    """The ranges of message ID hashes that the peer receives. If it is empty, no article is excluded by hash."""
     control_groups: bool = False
-    """Whether `groups` also selects a control message by the group in which INN files it."""
+    """Whether the `groups` patterns are also matched against a control message's pseudo-group.
+
+    That is the group in which the INN news server files the message, such as `control.cancel`.
+    """
 
     def __post_init__(self) -> None:
         for patterns in filter(None, (self.groups, self.required_groups, self.originators)):
@@ -71,17 +77,17 @@ class PeerRules:
 
     @property
     def bit(self) -> int:
-        """The peer's bit."""
+        """The peer's bit in a bitmap of peers."""
         return 1 << self.number
 
     @cached_property
     def excluded(self) -> frozenset[bytes]:
-        """The excluded sites, normalized like `sites`."""
+        """The site names in `exclude_path` as lower-case bytes, for comparison with a Path header's entries."""
         return frozenset(site.lower().encode() for site in self.exclude_path)
 
     @cached_property
     def identities(self) -> frozenset[bytes]:
-        """The peer's own names, normalized like `sites`."""
+        """The peer's own site names as lower-case bytes, for comparison with a Path header's entries."""
         return frozenset(site.lower().encode() for site in self.path_identity)
 
     @cached_property
@@ -91,7 +97,7 @@ class PeerRules:
 
     @property
     def uses_traits(self) -> bool:
-        """Whether any rule needs `ArticleTraits`, which cost extra parsing."""
+        """Whether any rule depends on an article's type, followups or originator, which cost extra parsing."""
         limits = (self.max_followups, self.max_spread)
         return bool(self.article_types or self.originators) or any(limit is not None for limit in limits)
 
@@ -109,12 +115,16 @@ class PeerRules:
 
     @property
     def limits_subscription(self) -> bool:
-        """Whether `subscription_refusal` can exclude any article."""
+        """Whether the peer has a rule on required newsgroups, distributions or the number of newsgroups."""
         limits_crossposts = self.min_crossposts or self.max_crossposts is not None
         return bool(self.required_groups or self.distributions or self.needs_distribution or limits_crossposts)
 
     def subscription_refusal(self, groups: tuple[bytes, ...], distributions: tuple[bytes, ...]) -> Refusal | None:
-        """Return the first newsgroup or distribution rule, other than `groups`, that excludes an article."""
+        """Return why the peer does not receive an article with these newsgroups and distributions, or None.
+
+        This checks the rules on required groups, distributions and crossposts, in that order. It does not check the
+        peer's `groups` patterns.
+        """
         return (
             self._required_groups_refusal(groups)
             or self.distribution_refusal(distributions)
@@ -122,7 +132,11 @@ class PeerRules:
         )
 
     def match_groups(self, groups: tuple[bytes, ...], control_group: bytes) -> Match:
-        """Match an article against `groups`. As in INN, a poisoned control group does not exclude it."""
+        """Match an article's newsgroups against the peer's `groups` patterns.
+
+        If none matches and `control_groups` is set, also try `control_group`, the pseudo-group of a control message. As
+        in the INN news server, an `@` (poison) pattern that matches only the pseudo-group does not exclude the article.
+        """
         found = self.wildmat.match_all(groups)
         if found is Match.NO and control_group and self.control_groups:
             return Match.YES if self.wildmat.match(control_group) is Match.YES else Match.NO
@@ -153,9 +167,9 @@ class PeerRules:
         return Refusal("requiredGroups", f"none of {_text(b','.join(groups))} is in {self.required_groups}")
 
     def distribution_refusal(self, distributions: tuple[bytes, ...]) -> Refusal | None:
-        """Return a refusal if the distributions exclude an article.
+        """Return why the peer does not want an article with this Distribution header, or None if it does.
 
-        One match is enough, as in newsfeeds(5). Matching is case-insensitive (RFC 5536 section 3.2.4).
+        One wanted distribution is enough, as in newsfeeds(5). Matching is case-insensitive (RFC 5536 section 3.2.4).
         """
         if self.needs_distribution and not distributions:
             return Refusal("needsDistribution", "it has no Distribution header")

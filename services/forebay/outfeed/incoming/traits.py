@@ -58,7 +58,7 @@ class ArticleTraits:
 
     @property
     def spread(self) -> int:
-        """Number of groups plus the square of `followups`."""
+        """A measure of cross-posting: the number of groups plus the square of the number of followup groups."""
         return len(self._article.groups) + self.followups**2
 
     @cached_property
@@ -103,7 +103,10 @@ def _encodings(headers: Mapping[bytes, bytes], beginning: bytes) -> set[str]:
 
 
 def wanted(listed: Sequence[str], kinds: frozenset[str]) -> bool:
-    """Return whether a type list accepts an article. `!` negates an item, and the last match decides."""
+    """Return whether the peer's list of article types accepts an article of the types `kinds`.
+
+    A `!` prefix excludes a type, and the last matching item decides.
+    """
     for item in reversed(listed):
         if item.removeprefix("!") in kinds:
             return not item.startswith("!")

@@ -23,7 +23,7 @@ _MEMBER = re.compile(r"(.)(?:-(.))?", re.DOTALL)
 
 
 class Match(Enum):
-    """The result of matching a group or an article against a pattern list."""
+    """The result of matching a newsgroup, or an article's newsgroups, against a list of patterns."""
 
     NO = "no pattern asks for it"
     YES = "wanted"
@@ -50,12 +50,15 @@ class Wildmat:
         self._regex = re.compile("|".join(alternatives), re.DOTALL)
 
     def match(self, group: bytes) -> Match:
-        """Match one group name, decoded as UTF-8."""
+        """Return whether the patterns include, exclude or poison one newsgroup. The name is decoded as UTF-8."""
         found = self._regex.fullmatch(group.decode("utf-8", "surrogateescape"))
         return self._verdicts[(found and found.lastindex) or 0]
 
     def decider(self, group: bytes) -> str:
-        """Return the pattern that decides a group, or "" if none matches. Slow; intended for explanations."""
+        """Return the last pattern that matches a newsgroup, which is the one that takes effect, or "".
+
+        This is slow, and is meant for explaining a routing decision to a user.
+        """
         name = group.decode("utf-8", "surrogateescape")
         signs = {verdict: sign for sign, verdict in _SIGNS.items()}
         for verdict, text in reversed(_signed_items(self.patterns)):
@@ -64,7 +67,11 @@ class Wildmat:
         return ""
 
     def match_all(self, groups: Sequence[bytes]) -> Match:
-        """Match an article that is posted to these groups."""
+        """Match all newsgroups of an article against the patterns, and combine the results.
+
+        For each group, the last matching pattern decides. Return POISON if that is an `@` pattern for any group,
+        otherwise YES if any group is wanted, and otherwise NO.
+        """
         verdicts = {self.match(group) for group in groups}
         if Match.POISON in verdicts:
             return Match.POISON
@@ -78,7 +85,10 @@ def compile_wildmat(patterns: str) -> Wildmat:
 
 
 def _signed_items(patterns: str) -> list[tuple[Match, str]]:
-    """Split a pattern list into (result on match, pattern) pairs."""
+    """Split a comma-separated list of newsgroup patterns, and pair each pattern with its effect.
+
+    The prefix of a pattern gives its effect: `Match.NO` for `!`, `Match.POISON` for `@`, and otherwise `Match.YES`.
+    """
     if _LIST.fullmatch(patterns) is None:
         raise PatternError(f"groups {patterns!r} has an unclosed [ or a trailing backslash: escape it with a backslash")
     items = [item for found in _ITEMS.findall(patterns) if (item := found.strip())]

@@ -12,14 +12,17 @@ TERMINATOR = b"\r\n.\r\n"
 LARGE_BYTES = 16 << 10
 """Size from which text is searched with RE2. It is five times faster, but each call costs more and releases the GIL."""
 STUFFED_BLOCK_BYTES = 1024
-"""Text that is stuffed at once after a leading dot, so that many such lines do not need a search each."""
+"""Bytes to process in one step after finding a line that starts with a dot, which NNTP doubles.
+
+This avoids a separate search for each line in an article that has many such lines.
+"""
 
 _DOT = ord(".")
 _Search = Callable[[bytes, int], "re.Match[bytes] | None"]
 
 
 class _Pattern(NamedTuple):
-    """The search functions of one pattern, by the size of the text."""
+    """One byte pattern, compiled into two search functions: one for small texts and one for large texts."""
 
     small: _Search
     large: _Search
@@ -47,7 +50,10 @@ def find_terminator(data: bytes, start: int) -> int:
 
 
 def checked_wire(content: bytes) -> bytes:
-    """Return an article that is in wire form. Raises `ArticleError` unless its only lone dot ends it."""
+    """Check that `content` is one article in NNTP wire form, and return it unchanged.
+
+    Raises `ArticleError` unless it ends with a line that has only a dot, and has no such line earlier.
+    """
     search = _LONE_DOT.small if len(content) < LARGE_BYTES else _LONE_DOT.large
     found = search(content, 0)
     if found and content[found.start() - 1 :] == TERMINATOR and content[0] != _DOT:
@@ -61,7 +67,11 @@ def checked_wire(content: bytes) -> bytes:
 
 
 def to_wire(content: bytes) -> bytes:
-    """Convert plain text with CRLF line endings to wire form, with one scan and one copy. Raises `ArticleError`."""
+    """Convert an article from plain text with CRLF line endings to the form in which NNTP sends it.
+
+    Dots at the start of a line are doubled, and a final line with a dot is added. The text is scanned once and copied
+    once. Raises `ArticleError`.
+    """
     if content[-2:] != b"\r\n":
         raise ArticleError("last line does not end in CRLF" if content else "article is empty")
     search = _DOT_AFTER_LF.small if len(content) < LARGE_BYTES else _DOT_AFTER_LF.large

@@ -1,6 +1,7 @@
-"""Keeps the `ArticleIndex` up to date with the feed log, and looks articles up in both.
+"""Finds articles in the feed log by message ID, using an in-memory `ArticleIndex` that it maintains.
 
-New records are indexed only if a peer still needs them a moment later, so that a feed whose peers keep up pays nothing.
+A new article is added to the index only after a short delay, and only if a peer still needs it then. As long as all
+peers keep up, there is therefore nothing to index.
 """
 
 import asyncio
@@ -11,29 +12,43 @@ from forebay.outfeed.token import Token, message_key
 
 READ_BATCH = 1000
 SWEEP_ENTRIES = 5000
-"""Entries that `maintain` may examine, besides two for each new one."""
+"""Approximate limit on the index entries that one call of `maintain` checks, to remove those that no peer needs.
+
+The limit rises by two for each entry added since the previous call.
+"""
 
 
 class ArticleFinder:
-    """Used from the event loop, after `index` has been filled with the records that the log had at its start."""
+    """Looks up articles by message ID, among those that still have to be sent to a peer.
+
+    Before using it, fill `index` with the records that the feed log had when it was opened. Use it only on the event
+    loop.
+    """
 
     def __init__(self, feedlog: FeedLog) -> None:
         self.index = ArticleIndex()
         self._log = feedlog
         self._position = feedlog.head
-        """The first record that has not been considered for the index."""
+        """The feed log sequence number at which indexing continues."""
         self._previous_head = feedlog.head
         self._added = 0
 
     async def maintain(self, stored_articles: int) -> None:
-        """Index the records from before the last call, and forget some finished ones. Call it once per second."""
+        """Add recent articles to the index, and remove some entries that no peer needs any more.
+
+        Call this once per second. An article is indexed only if it was already in the feed log at the previous call, so
+        articles that are delivered quickly are skipped.
+        """
         await self.catch_up(self._previous_head)
         self._previous_head = self._log.head
         self.index.sweep(self._log.is_needed, stored_articles, SWEEP_ENTRIES + 2 * self._added)
         self._added = 0
 
     async def catch_up(self, head: int) -> None:
-        """Index the needed records before a position."""
+        """Add newly logged articles to the message ID index, up to but excluding the sequence number `head`.
+
+        Articles that no peer needs any more are skipped.
+        """
         while self._position < head:
             tokens, following = self._log.read_oldest(self._position, READ_BATCH)
             tokens = [token for token in tokens if token.seq < head]
@@ -44,6 +59,9 @@ class ArticleFinder:
             await asyncio.sleep(0)
 
     def find(self, message_id: bytes) -> list[Token]:
-        """Return the indexed records of an article that any peer needs."""
+        """Look up a message ID in the index, and return references to its feed log records.
+
+        Records that no peer needs any more are left out.
+        """
         seqs = self.index.candidates(message_key(message_id))
         return [token for seq in seqs for token in self._log.read_needed(seq) if token.message_id == message_id]

@@ -36,7 +36,11 @@ def write_fresh(disk: Disk, name: str, chunks: Sequence[Buffer]) -> None:
 
 
 def sync_names(disk: Disk, directory: str = "") -> None:
-    """Make a rename or deletion durable. It cannot be taken back, so even a full disk raises `StoreFailedError`."""
+    """Sync a directory, so that the renames and deletions in it survive a crash.
+
+    Raises `StoreFailedError` on any failure, even a full disk, because the rename or deletion has already happened and
+    cannot be undone.
+    """
     try:
         disk.sync_folder(directory)
     except OSError as error:
@@ -44,7 +48,7 @@ def sync_names(disk: Disk, directory: str = "") -> None:
 
 
 def disk_failure(error: OSError) -> StoreFailedError:
-    """Return the error after which the state of the feed log's files is unknown."""
+    """Convert an I/O error to a `StoreFailedError`, which means that the feed log may be inconsistent."""
     return StoreFailedError(f"feed log: a write or sync failed ({error}); restart after checking the disk")
 
 

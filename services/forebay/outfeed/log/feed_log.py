@@ -1,10 +1,12 @@
 """The feed log: a durable, ordered record of accepted articles and of the peers that still need each one.
 
-peers.json                    peer numbers
-log/<number>.log              records (`logsegment`)
-log/*.new/                    exists while records are durable only as copies (`record_copies`)
-ownership/<number>.journal    releases and checkpoints (`ownershipjournal`)
-clean                         marker of a clean shutdown
+It consists of these files:
+
+    peers.json                    the number that is assigned to each peer
+    log/<number>.log              one record per article (format: `feed_log.log_segment`)
+    log/*.new/                    exists while unsynced records rely on backup copies (`feed_log.record_copies`)
+    ownership/<number>.journal    each peer's checkpoint, and the articles it no longer needs (`ownership_journal`)
+    clean                         exists after a clean shutdown
 """
 
 import asyncio
@@ -33,12 +35,15 @@ from forebay.outfeed.token import Token, message_key
 MAX_PENDING = 1 << 16
 """Maximum number of records waiting to be written. Further callers of `append` wait."""
 FORGET_BATCH = 1024
-"""Number of a removed peer's articles to release at once."""
+"""Number of articles to mark as no longer needed in one step while a peer is being removed."""
 T = TypeVar("T")
 COMPACT_BELOW = 4
-"""A segment is rewritten when fewer than one in this many records is still needed."""
+"""A feed log segment is compacted when the peers need less than 1/`COMPACT_BELOW` of its records."""
 SMALL_SEGMENT = 4096
-"""Size in bytes up to which rewriting a segment would free no disk block."""
+"""Size in bytes up to which a log segment file is never compacted.
+
+Shrinking such a small file would not free a disk block.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,9 +51,15 @@ class FeedLogSettings:
     """Limits of the feed log."""
 
     limit: int = 1 << 30
-    """Maximum bytes of records beyond the slowest peer's checkpoint. Above it, appends fail."""
+    """Maximum bytes of log records that the slowest peer has neither received nor queued in Redis.
+
+    Above this limit, appending new articles fails.
+    """
     reserve: int = 8 << 20
-    """Free disk space in bytes below which appends fail, so that releases can still be written."""
+    """Bytes of free disk space below which appending new articles fails.
+
+    The remaining space is kept for recording which articles the peers no longer need.
+    """
 
 
 class LogThread:
@@ -59,9 +70,10 @@ class LogThread:
         self._pool = ThreadPoolExecutor(1, "feedlog-files")
 
     async def run(self, work: Callable[[], T]) -> T:
-        """Run `work` in the thread.
+        """Run `work` in the feed log's worker thread, and return its result.
 
-        Raises `DiskFullError` if the disk is full, `StoreFailedError` on other I/O errors and ever after.
+        Raises `DiskFullError` if the disk is full, and `StoreFailedError` on any other I/O error. After a
+        `StoreFailedError`, every later call raises it too.
         """
         if self._fault.error:
             raise self._fault.error
@@ -81,11 +93,18 @@ class LogThread:
 
 
 class LogCapacity:
-    """Tracks the feed log backlog against its limit. Measured at each flush, plus the appends since."""
+    """Checks the feed log's size limit.
+
+    The limit applies to the records that the slowest peer has neither received nor queued in Redis. Their size is
+    measured at each flush, and later appends are added to it.
+    """
 
     def __init__(self, limit: int, files: LogFiles, ownership: Ownership, writer: LogWriter) -> None:
         self.limit: float = limit
-        """Maximum `backlog` in bytes; infinite if only the volume limits it."""
+        """Maximum bytes of log records that the slowest peer has neither received nor queued in Redis.
+
+        It is infinite if the log may grow until the disk is full.
+        """
         self._files = files
         self._ownership = ownership
         self._writer = writer
@@ -95,23 +114,33 @@ class LogCapacity:
 
     @property
     def backlog(self) -> int:
-        """Bytes of records beyond the slowest checkpoint of the last flush."""
+        """Bytes of log records that the slowest peer has neither received nor queued in Redis.
+
+        This is the size measured at the last flush, plus the bytes appended since.
+        """
         return self._measured + self._writer.size_bytes - self._measured_at
 
     @property
     def is_full(self) -> bool:
-        """Whether the backlog exceeds the limit. Appends fail until a checkpoint advances."""
+        """Whether the feed log has exceeded its size limit.
+
+        If so, new articles are refused until the slowest peer receives older articles or queues them in Redis.
+        """
         return self.backlog > self.limit
 
     def check(self) -> None:
-        """Raise `LogFullError` if the log is full."""
+        """Raise `LogFullError` if the feed log has exceeded its size limit."""
         if self.is_full:
             raise LogFullError(
                 f"feed log: {self.backlog} bytes are waiting for peers or Redis; the limit is {self.limit}"
             )
 
     def measure(self) -> None:
-        """Recompute the backlog from the slowest checkpoint."""
+        """Measure the part of the feed log that counts against its size limit.
+
+        That part starts at the oldest article that a running peer has neither received nor queued in Redis, and extends
+        to the end of the log.
+        """
         self._measured_at = self._writer.size_bytes
         first_owed = self._ownership.first_owed()
         self._measured = (
@@ -129,7 +158,11 @@ class LogCompactor:
         self._thread = thread
 
     async def delete_dead(self, history_mark: int) -> None:
-        """Delete the segments that no peer needs. The on-disk history covers all seqs up to `history_mark`."""
+        """Delete the segment files of the feed log in which no article is needed by any peer.
+
+        Segments with sequence numbers above `history_mark` are kept. The history that detects duplicates has not yet
+        saved their message IDs to disk.
+        """
         segments = self._ownership.segments
         dead = [number for number in self._candidates(history_mark) if segments[number].dead]
         if dead:
@@ -139,7 +172,7 @@ class LogCompactor:
             self._ownership.touched.difference_update(dead)
 
     async def compact_sparse(self, history_mark: int) -> None:
-        """Rewrite the segments in which few records are still needed."""
+        """Rewrite the log segment files that are mostly obsolete, keeping only the records that peers need."""
         segments, touched = self._ownership.segments, self._ownership.touched
         for number in self._candidates(history_mark):
             live = segments[number].live()
@@ -166,7 +199,11 @@ class LogCompactor:
             await self._thread.run(lambda: self._journal.replace(state(segments, checkpoints)))
 
     def _candidates(self, history_mark: int) -> list[int]:
-        """Return the closed segments that have new releases and are fully covered by the on-disk history."""
+        """Return the numbers of the closed log segments that may be worth compacting or deleting.
+
+        A segment qualifies if a peer has recently finished one of its articles. All its message IDs must also be saved
+        in the duplicate history, which is the case up to the sequence number `history_mark`.
+        """
         newest = max(self._ownership.segments, default=-1)
         end = history_mark + 1 >> SEGMENT_BITS
         return sorted(number for number in self._ownership.touched if number < min(newest, end))
@@ -181,9 +218,12 @@ class FeedLog:
         self.was_clean = recovered.was_clean
         """Whether the previous process closed the log cleanly."""
         self.flushed = 0
-        """Number of the last completed flush."""
+        """The number of the last completed flush. Flushes are numbered consecutively."""
         self.history_mark = -1
-        """The on-disk history covers all seqs up to this one; later segments are kept whole. Set by the owner."""
+        """The sequence number up to which the articles' message IDs are saved in the duplicate history.
+
+        Log segments with later articles are not compacted or deleted. `ArticleStorage` sets this value.
+        """
         self._disk = disk
         self._files = recovered.files
         self._ownership = recovered.ownership
@@ -207,12 +247,13 @@ class FeedLog:
         fault: DiskFault | None = None,
         store: MessageStore | None = None,
     ) -> "FeedLog":
-        """Open and recover the log. Blocks for about one second per million records.
+        """Open the feed log and recover its state. This blocks for about one second per million records.
 
-        `store` takes the bodies of `append`. With one, call `restore_tail` first.
+        `store` is the message store to which `append` writes article bodies. If you pass one, call `restore_tail`
+        first. `fault` records disk errors; once it has one, the log writes nothing more.
 
-        Nothing is written once `fault` has an error. Raises `FormatError` if the log was written by a newer release or
-        the peer numbers are missing, and `OSError` or `StoreFailedError` if the disk fails.
+        Raises `FormatError` if the log was written by a newer release or its file of peer numbers is missing. Raises
+        `OSError` or `StoreFailedError` if the disk fails.
         """
         return cls(disk, settings, recover(disk, damage or DamageLog()), fault or DiskFault(), store)
 
@@ -239,11 +280,14 @@ class FeedLog:
         return self._files.bytes_from(-1, 0)
 
     def checkpoint(self, peer: int) -> int:
-        """Return a peer's checkpoint, or -1. Redis owns its articles up to there, and the log owns later ones."""
+        """Return the sequence number up to which Redis keeps track of a peer's unsent articles, or -1.
+
+        This is called the peer's checkpoint. The feed log keeps track of the articles after it.
+        """
         return self._ownership.checkpoints.get(peer, -1)
 
     def holds(self, peer: int, seq: int) -> bool:
-        """Return whether the peer still needs the article."""
+        """Return whether a peer still needs the article with the sequence number `seq`."""
         return self._ownership.holds(peer, seq)
 
     def is_needed(self, seq: int) -> bool:
@@ -255,11 +299,11 @@ class FeedLog:
         return self._ownership.holds_all(peer, seqs)
 
     def owed(self, peer: int, start: int = 0) -> Iterator[int]:
-        """Yield the sequence numbers from `start` that the peer still needs."""
+        """Yield the sequence numbers of the articles that a peer still needs, beginning at the number `start`."""
         return self._ownership.owed(peer, start)
 
     def count_owed(self, peer: int, start: int = 0) -> int:
-        """Count the articles from `start` that the peer still needs."""
+        """Count the articles that a peer still needs, beginning at the sequence number `start`."""
         return self._ownership.count_owed(peer, start)
 
     def owed_bytes(self, peer: int) -> int:
@@ -273,9 +317,10 @@ class FeedLog:
     # Startup
 
     def references(self, found: Callable[[bytes, int], None] = lambda *_: None) -> Iterator[tuple[bytes, int]]:
-        """Yield the key and reference count of every needed body. Reads all segments, so use it only at startup.
+        """Yield the key of every article body that is still needed, with the number of peers that need it.
 
-        `found` is called with the key and sequence number of each.
+        `found` is also called with the key and the sequence number of each of those articles. This reads the whole log,
+        so use it only at startup.
         """
         for number, segment in self._ownership.segments.items():
             counts = dict(segment.counts())
@@ -286,7 +331,10 @@ class FeedLog:
                     yield key, count
 
     def articles(self, start: int = 0) -> Iterator[tuple[bytes, int]]:
-        """Yield the key and arrival time (ms) of each logged article from `start`, for rebuilding the history."""
+        """Yield the message ID hash and arrival time of each article from the sequence number `start` on.
+
+        Times are in milliseconds. This is used to rebuild the history that detects duplicate articles.
+        """
         for number in self._ownership.segments:
             if number >= start >> SEGMENT_BITS:
                 for entry in self._files.read(number):
@@ -312,47 +360,64 @@ class FeedLog:
         return batch.first
 
     def release(self, peer: int, tokens: Sequence[Token]) -> list[Token]:
-        """Mark articles as no longer needed by the peer, and return the distinct ones that it still needed.
+        """Record that a peer no longer needs these articles, and return those that it needed until now.
 
-        Their bodies may be released only after `flush` has returned their keys.
+        The result has no duplicates. Do not remove an article's body from the message store until `flush` has returned
+        its key.
         """
         return self._ownership.release(peer, tokens)
 
     @property
     def next_flush(self) -> int:
-        """Number of the flush that covers the releases so far. They are durable once `flushed` reaches it."""
+        """The number that the next call of `flush` will get; flushes are numbered consecutively.
+
+        To find out when the changes made so far by `release` are on disk, note this number and wait until `flushed`
+        reaches it.
+        """
         return self._flushes + 1
 
     def advance(self, peer: int, seq: int) -> None:
-        """Advance a peer's checkpoint to `seq`. It becomes durable at the next flush."""
+        """Record that a peer's articles up to the sequence number `seq` are finished or stored in Redis.
+
+        This checkpoint is saved to disk at the next flush.
+        """
         self._ownership.advance(peer, seq)
 
     def read(self, start: int, limit: int, peer: int) -> tuple[list[Token], int]:
-        """Return up to `limit` tokens from `start` that the peer needs, and the next position (`head` at the end).
+        """Read up to `limit` references to the articles that a peer needs, from the sequence number `start`.
 
-        Reads from disk, a few hundred KB per thousand consecutive tokens. Corrupt records are skipped and listed in
-        `damage`.
+        Return them with the sequence number at which to continue. This reads from disk, a few hundred KB per thousand
+        consecutive articles. Corrupt records are skipped and listed in `damage`.
         """
         wanted, following = self._ownership.wanted(peer, start, limit)
         return self._files.tokens(wanted), following
 
     def read_each(self, peer: int, seqs: Iterable[int]) -> list[Token]:
-        """Return the tokens of those among ascending sequence numbers that the peer needs. See `read`."""
+        """Read references to the articles with the sequence numbers `seqs`, which must be ascending.
+
+        Articles that the peer no longer needs are skipped, and so are corrupt records.
+        """
         return self._files.tokens(self._ownership.wanted_of(peer, seqs))
 
     def read_needed(self, seq: int) -> list[Token]:
-        """Return the token of one article, unless no peer needs it. See `read`."""
+        """Return a list with the reference to the article `seq`, or an empty one if no peer needs it."""
         return self._files.tokens([(seq >> SEGMENT_BITS, [seq & SLOT_MASK])]) if self.is_needed(seq) else []
 
     def read_oldest(self, start: int, limit: int) -> tuple[list[Token], int]:
-        """Like `read`, for the articles that any peer needs."""
+        """Read references to up to `limit` articles that some peer still needs, oldest first.
+
+        Reading begins at the sequence number `start`. Also return the sequence number at which to continue.
+        """
         wanted, following = self._ownership.oldest(start, limit)
         return self._files.tokens(wanted), following
 
     async def flush(self) -> list[bytes]:
-        """Make releases and checkpoints durable, and return one key for each body reference that may now be dropped.
+        """Write the peers' progress to disk: their checkpoints, and the articles that they no longer need.
 
-        Raises `DiskFullError`, in which case the next flush retries, or `StoreFailedError`.
+        Return the keys of those articles, once for each peer that has finished with one. The caller may then decrement
+        the reference count of each body in the message store.
+
+        Raises `DiskFullError`, after which the next flush tries again, or `StoreFailedError`.
         """
         async with self._maintenance:
             self._admit()
@@ -380,7 +445,10 @@ class FeedLog:
             return self._peers[uid]
 
     async def add_peers(self, uids: Collection[str]) -> None:
-        """Register many peers in one write. Peers are skipped if no number is free."""
+        """Register several peers with one disk write, giving each new peer a number for the log's bitmaps.
+
+        Once all numbers are taken, the remaining peers are skipped.
+        """
         async with self._maintenance:
             self._admit()
             new = [uid for uid in uids if uid not in self._peers]
@@ -390,14 +458,21 @@ class FeedLog:
                     self._ownership.enroll(self._peers[uid])
 
     def set_attached(self, peers: Iterable[int]) -> None:
-        """Count only the articles of these peers against the limit, so that a detached one cannot stop the intake."""
+        """Set the peers whose unsent articles count against the feed log's size limit.
+
+        The log may also keep articles for peers that no longer run. Leaving those peers out stops them from blocking
+        new articles.
+        """
         self._ownership.detached = frozenset(self.peers.values()).difference(peers)
         self.capacity.measure()
 
     async def remove_peer(self, uid: str) -> AsyncIterator[list[bytes]]:
-        """Release all articles of a peer that is no longer routed to, then free its number.
+        """Remove a peer from the feed log, marking all its articles as no longer needed.
 
-        Yields the results of `flush`. If interrupted, it resumes when called again.
+        Yield the message store keys of those articles in batches, so that the caller can release their bodies. At the
+        end, the peer's number becomes free for another peer.
+
+        If the removal is interrupted, call this again to resume it.
         """
         peer = self._peers[uid]
         start = 0
@@ -415,9 +490,10 @@ class FeedLog:
     # Housekeeping
 
     async def maintain(self) -> None:
-        """Delete dead segments, rewrite sparse ones and compact the journal. Call it periodically.
+        """Free the disk space of the feed log records that no peer needs. Call this periodically.
 
-        If the disk is full, the work is left to the next call. Raises `StoreFailedError`.
+        It deletes segments that have no needed record, rewrites those that have few, and compacts the journal of the
+        peers' progress. If the disk is full, the work is left to the next call. Raises `StoreFailedError`.
         """
         async with self._maintenance:
             self._admit()
@@ -429,9 +505,9 @@ class FeedLog:
                 return
 
     async def close(self) -> list[bytes]:
-        """Flush and close the log, and return the result of `flush`. Idempotent.
+        """Flush and close the feed log, and return the keys of the article bodies that the caller can release.
 
-        If it raises, the next start recovers as after a crash.
+        A second call does nothing. If closing fails, the next start recovers the log as it would after a crash.
         """
         if self._closed:
             return []

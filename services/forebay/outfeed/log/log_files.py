@@ -32,7 +32,7 @@ class LogFiles:
         self._swap = Lock()
 
     def load(self, number: int) -> tuple[list[Entry], bytes, list[Gap]]:
-        """Read and index a segment. Return its records, its raw content and its corrupt regions.
+        """Read and index a log segment file, and return its records, its raw bytes and its corrupt regions.
 
         Raises `FormatError` if it was written by a newer release.
         """
@@ -58,7 +58,10 @@ class LogFiles:
             yield entry
 
     def tokens(self, wanted: Iterable[tuple[int, Sequence[int]]]) -> list[Token]:
-        """Read the tokens for (segment, ascending slots) pairs, skipping corrupt records."""
+        """Read article references from the feed log's segment files, skipping corrupt records.
+
+        Each item of `wanted` is a segment number and the indexes of the records to read from that segment.
+        """
         found: list[Token] = []
         for number, slots in wanted:
             found += self._tokens(number, slots[0], slots[-1], frozenset(slots))
@@ -75,14 +78,20 @@ class LogFiles:
         self.note(segment_name(number), gaps, offset)
 
     def note(self, name: str, gaps: Iterable[Gap], offset: int = 0) -> None:
-        """Record corrupt regions found in the part of a file that starts at `offset`."""
+        """Add the corrupt regions `gaps` of the log file `name` to the damage report.
+
+        Their positions are relative to the byte `offset` of that file.
+        """
         for region in (gap.describe(name, offset) for gap in gaps):
             if region not in self.damage:
                 self._damage_log.add_places("", [region])
                 self.damage[region] = None
 
     def compact(self, number: int, slots: Container[int]) -> None:
-        """Rewrite a closed segment, keeping only the given slots. After `OSError`, it is unchanged."""
+        """Rewrite a closed log segment file, keeping only the records whose indexes are in `slots`.
+
+        If this fails with `OSError`, the file is unchanged.
+        """
         name = segment_name(number)
         pieces, kept, starts, at = [header(KIND, number)], [], [], HEADER_SIZE
         data = read_file(self._disk, name)
@@ -103,7 +112,7 @@ class LogFiles:
         sync_names(self._disk, DIRECTORY)
 
     def delete(self, numbers: Iterable[int]) -> None:
-        """Delete segments durably."""
+        """Delete the log segment files with these numbers, and sync the directory."""
         for number in numbers:
             if number in self.indexes:
                 self._disk.unlink(segment_name(number))
@@ -111,7 +120,10 @@ class LogFiles:
         sync_names(self._disk, DIRECTORY)
 
     def bytes_from(self, number: int, slot: int) -> int:
-        """Return the log's size from a segment and slot onward, accurate to a few hundred records."""
+        """Return the approximate size in bytes of the feed log from a given record to its end.
+
+        The record has the index `slot` in the segment file `number`. The result may be off by a few hundred records.
+        """
         later = sum(index.size for other, index in list(self.indexes.items()) if other > number)
         index = self.indexes.get(number)
         return later if index is None else later + index.size - index.span(slot, slot)[0]

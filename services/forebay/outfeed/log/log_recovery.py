@@ -33,14 +33,16 @@ class Recovered:
     journal: OwnershipJournal
     peers: PeerNumbers
     next_number: int
-    """Next segment to append to. Segment and sequence numbers are never reused, even after data loss."""
+    """Next segment to append to. It is new, so the sequence numbers of torn or corrupt records are not reused."""
     was_clean: bool
 
 
 def recover(disk: Disk, damage: DamageLog) -> Recovered:
-    """Read the log, truncating an incomplete final append. Other corruption is reported in `files.damage`.
+    """Read the feed log from disk at startup, and return its state.
 
-    Raises `FormatError` if a file was written by a newer release, or the peer numbers are missing.
+    If a crash interrupted the last append, the incomplete data is cut off. Any other corruption is listed in
+    `files.damage` of the result. Raises `FormatError` if a file was written by a newer release, or if the file of peer
+    numbers is missing.
     """
     was_clean = _consume_clean_marker(disk)
     _prepare(disk, LOG_DIRECTORY)
@@ -89,7 +91,11 @@ def _prepare(disk: Disk, directory: str) -> None:
 
 
 def _sync_leftovers(disk: Disk) -> None:
-    """Sync or forget what only the page cache has, because duplicates are refused on its account."""
+    """Sync the feed log's files after a crash, because their last writes may be only in the page cache.
+
+    The service will treat the articles in those files as already received, and refuse them if they are offered again.
+    They must therefore survive a later power failure.
+    """
     for directory, number_of in ((LOG_DIRECTORY, segment_number), (JOURNAL_DIRECTORY, journal_number)):
         for name in disk.names(directory):
             if number_of(name) is not None:
@@ -107,7 +113,11 @@ def _load(disk: Disk, files: LogFiles, number: int, *, may_be_torn: bool) -> lis
 
 
 def _handle_damage(disk: Disk, name: str, data: bytes, gaps: list[Gap], files: LogFiles, *, may_be_torn: bool) -> int:
-    """Truncate a torn tail, record all other corruption, and return the file's size."""
+    """Deal with the corrupt regions `gaps` of a log file, and return the file's resulting size.
+
+    If `may_be_torn` is set, an incomplete write at the end of the file is cut off. All other regions are reported as
+    damage.
+    """
     size = len(data)
     tail = torn_tail(data, gaps) if may_be_torn else None
     if tail is not None:
@@ -154,7 +164,10 @@ def _recover_peers(disk: Disk, ownership: Ownership) -> PeerNumbers:
 
 
 def _clear_unknown_peers(ownership: Ownership, known: set[int]) -> bool:
-    """Clear the bits of unassigned peer numbers, left by a corrupt journal. Return whether any were set."""
+    """Clear the bitmap bits of the peer numbers that belong to no peer, and return whether any were set.
+
+    A corrupt journal can leave such bits.
+    """
     cleared = False
     for segment in ownership.segments.values():
         for peer in set(segment.peers) - known:

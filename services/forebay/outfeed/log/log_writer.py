@@ -1,7 +1,8 @@
-"""Appends to the feed log with group commit: pending batches share one sync.
+"""Appends records to the feed log with group commit, so that concurrent batches share one disk sync.
 
-That is the sync of the bodies, which covers a copy of the records. The log is written after it, so it never refers to a
-missing body. A commit that has no copy, such as the first of a segment, syncs the log too.
+To avoid syncing two files, a backup copy of the new records is written to the message store together with the article
+bodies, and only the store is synced. The log is written after that, so it never refers to a missing body. If no backup
+copy is written, as for the first records of a log segment, the log is synced as well.
 """
 
 from collections import deque
@@ -34,7 +35,10 @@ from forebay.outfeed.log.unsynced_tail import UnsyncedTail
 
 @dataclass(slots=True)
 class Batch:
-    """Records to append. `commit` sets `first` to the sequence number of the first one."""
+    """Feed log records that are appended together, with their article bodies.
+
+    `LogWriter.commit` sets `first` to the sequence number that it gave to the first record.
+    """
 
     records: Sequence[LogRecord]
     bodies: Sequence[Put] = ()
@@ -60,16 +64,26 @@ class _Chunk(NamedTuple):
 
 
 class LogWriter:
-    """Appends to the newest segment, starting a new one when it is full. Only `sync` is thread-safe."""
+    """Appends records to the feed log's newest segment file, and starts a new file when that is full.
+
+    Only the `sync` method is thread-safe.
+    """
 
     def __init__(
         self, disk: Disk, files: LogFiles, next_number: int, reserve: int, fault: DiskFault, store: MessageStore | None
     ) -> None:
-        """Appends fail below `reserve` bytes of free disk space, so that releases can still be written."""
+        """Create a writer that appends records to the feed log.
+
+        Appends fail when fewer than `reserve` bytes of disk space are free. That leaves room to record which articles
+        the peers have finished.
+        """
         self.size_bytes = 0
-        """Bytes appended so far."""
+        """Total bytes that this writer has appended to the feed log."""
         self.written: deque[DurableRecords] = deque()
-        """Durable records that the event loop has yet to add to the ownership bitmaps."""
+        """Newly written feed log records that the event loop has not processed yet.
+
+        The event loop adds them to the in-memory bitmaps of which peers need which articles.
+        """
         self._disk = disk
         self._files = files
         self._next_number = next_number
@@ -107,16 +121,26 @@ class LogWriter:
 
     @property
     def has_copies(self) -> bool:
-        """Whether `sync` has anything to do."""
+        """Whether some appended records have not been synced to the log file yet.
+
+        Until they are, their backup copies in the message store protect them against a power failure.
+        """
         return self._tail is not None and self._tail.has_copies
 
     def sync(self) -> None:
-        """Sync the records that are durable only as copies. Raises `StoreFailedError`."""
+        """Sync the feed log's newest records to disk.
+
+        Until then, backup copies in the message store protect them against a power failure. Raises `StoreFailedError`.
+        """
         if self._tail:
             self._tail.sync()
 
     def end_copies(self) -> None:
-        """Make the log independent of the copies, until the next commit. Raises `StoreFailedError`."""
+        """Sync the feed log to disk, and stop recovery from using the backup copies of its records.
+
+        Those copies are kept in the message store to protect records that are not synced yet. Raises
+        `StoreFailedError`.
+        """
         if self._tail:
             self._tail.end()
 
@@ -127,7 +151,7 @@ class LogWriter:
             self._current = None
 
     def _encode(self, records: list[LogRecord]) -> list[_Chunk]:
-        """Divide records among the segments that will take them."""
+        """Encode records, and divide them among the log segments that will contain them."""
         current = self._current
         number = current.number if current else self._next_number
         slot = current.count if current else 0
@@ -165,7 +189,11 @@ class LogWriter:
             self._sync(touched)
 
     def _begin_copy(self, last: _Chunk) -> Put | None:
-        """Return the copy for a commit that stays within the current segment, and ensure that recovery will use it."""
+        """Build a backup copy of new feed log records, for storing together with the article bodies.
+
+        If a power failure destroys the records before the log is synced, they are restored from this copy. Return None
+        if no copy can be used, as for the first records of a log segment.
+        """
         current = self._current
         if not (self._tail and current and current.number == last.number):
             return None
@@ -173,7 +201,11 @@ class LogWriter:
         return Put(marker.copy_id(last.first_slot), (encode_copy(last.offset, last.encoded.data),))
 
     def _take_back(self, stored: list[Put], copy: Put | None) -> None:
-        """Ensure that no recovery finds a refused commit, and release its bodies."""
+        """Remove what a failed feed log append has already written to the message store.
+
+        `stored` lists the article bodies, whose references are released. `copy` is the backup copy of the log records,
+        which is invalidated.
+        """
         if self._store is None:
             return
         copy_ids = [copy.id] if copy else []
@@ -204,7 +236,10 @@ class LogWriter:
         return self._current
 
     def _roll_back(self, before: list[tuple[_OpenSegment, int, int]], fresh: list[_OpenSegment]) -> None:
-        """Undo a partial commit."""
+        """Undo a partly written append: delete the new segment files, and truncate the existing ones.
+
+        `fresh` lists the new segments. `before` has the earlier record count and size of each existing segment.
+        """
         self._current = None
         try:
             for segment in fresh:

@@ -34,7 +34,10 @@ class OutcomeLogSettings:
 
 
 class OutcomeFiles:
-    """Writes the files from one thread. Any method may raise `OSError`; the object remains usable."""
+    """Writes and rotates the files that log each article's delivery outcome.
+
+    Use it from one thread. Any method may raise `OSError`, after which the object can still be used.
+    """
 
     def __init__(self, disk: Disk, settings: OutcomeLogSettings, clock: Clock) -> None:
         self.deleted = 0

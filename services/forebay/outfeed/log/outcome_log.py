@@ -26,7 +26,7 @@ log = structlog.stdlib.get_logger(__name__)
 TICK = 0.25
 """Polling interval of the writer thread, in seconds. Waking it for each batch would slow the event loop."""
 WRITE_BATCH = 256
-"""Number of batches per write."""
+"""Maximum number of buffered groups of outcomes that are written to the log file at once."""
 _PLAIN = bytes(set(range(0x20, 0x7F)) - {ord('"'), ord("\\")})
 """Bytes that need no escaping in a JSON string."""
 
@@ -69,7 +69,10 @@ class OutcomeLog:
         clock: Clock,
         groups_of: Callable[[Iterable[int]], list[bytes]],
     ) -> None:
-        """`groups_of` returns the first newsgroup for each sequence number."""
+        """Start the thread that writes the log of delivery outcomes.
+
+        `groups_of` takes the feed log sequence numbers of articles, and returns the first newsgroup of each article.
+        """
         self.lost = 0
         """Outcomes dropped because the buffer was full."""
         self.unwritten = 0

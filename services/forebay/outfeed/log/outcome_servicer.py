@@ -20,12 +20,15 @@ from forebay.runtime.grpc.handlers import Context
 DAMAGED = ".damaged"
 CHUNK_BYTES = 1 << 20
 MAX_LISTED = 50_000
-"""Keeps a listing within gRPC's default message size."""
+"""Maximum number of files in a listing, which keeps it within gRPC's default message size."""
 _NAME = re.compile(rf"[0-9]{{1,20}}{re.escape(COMPLETE)}")
 
 
 class OutcomeLogServicer(OutcomeLogServiceServicer):
-    """Lists, reads and deletes closed files. It needs no lock, because the log's writer tolerates their removal."""
+    """The gRPC service that lists, reads and deletes the finished files of the delivery outcome log.
+
+    It needs no lock, because the thread that writes the log tolerates the removal of those files.
+    """
 
     def __init__(self, data_directory: Path) -> None:
         self._directory = data_directory / DIRECTORY
@@ -44,7 +47,7 @@ class OutcomeLogServicer(OutcomeLogServiceServicer):
     async def ReadOutcomeFile(  # noqa: N802
         self, request: pb.ReadOutcomeFileRequest, context: Context
     ) -> AsyncIterator[pb.ReadOutcomeFileResponse]:
-        """Stream a file; see the proto."""
+        """Stream the content of one finished file of the outcome log, in chunks."""
         path = self._path("name", request.name)
         try:
             file = await asyncio.to_thread(path.open, "rb")
@@ -58,7 +61,7 @@ class OutcomeLogServicer(OutcomeLogServiceServicer):
     async def ReleaseOutcomeFiles(  # noqa: N802
         self, request: pb.ReleaseOutcomeFilesRequest, context: Context
     ) -> pb.ReleaseOutcomeFilesResponse:
-        """Delete or rename files; see the proto."""
+        """Delete the outcome log files that the client has processed, and rename those it found damaged."""
         converted = [self._path("names", name) for name in request.names]
         damaged = [self._path("damaged_names", name) for name in request.damaged_names]
         await asyncio.to_thread(_release, converted, damaged)

@@ -1,6 +1,7 @@
-"""The ownership journal: an append-only file of releases and checkpoints, with one write and sync per flush.
+"""An append-only journal of the peers' progress through the feed log.
 
-When it grows too large, it is replaced by a snapshot of the live segments.
+It records which articles each peer no longer needs, and each peer's checkpoint. Every flush of the feed log takes one
+write and one sync. When the journal grows too large, it is replaced by a snapshot of the current state.
 """
 
 from collections.abc import Iterable
@@ -17,7 +18,10 @@ MIN_GROWTH = 1 << 20
 
 
 def changes(pending: PendingChanges) -> list[bytes]:
-    """Encode pending changes as journal frames."""
+    """Encode the peers' unsaved progress through the feed log as records to append to the journal file.
+
+    The progress consists of new checkpoints, and of the articles that each peer no longer needs.
+    """
     frames = list(checkpoints(pending.checkpoints))
     for (number, peer), slots in pending.releases.items():
         frames += releases(number, peer, runs(slots))
@@ -25,7 +29,10 @@ def changes(pending: PendingChanges) -> list[bytes]:
 
 
 class OwnershipJournal:
-    """The current journal file. Used by one thread at a time."""
+    """The open journal file that records each peer's progress through the feed log.
+
+    Only one thread may use it at a time.
+    """
 
     def __init__(self, disk: Disk, number: int, file: File, state_size: int) -> None:
         self._disk = disk
@@ -35,7 +42,7 @@ class OwnershipJournal:
 
     @classmethod
     def create(cls, disk: Disk, number: int, frames: Iterable[bytes]) -> "OwnershipJournal":
-        """Create a journal atomically.
+        """Atomically create a journal file that contains the encoded records `frames`.
 
         Raises `OSError` if it was not created, or `StoreFailedError` if the result is unknown.
         """
@@ -47,13 +54,13 @@ class OwnershipJournal:
 
     @classmethod
     def open(cls, disk: Disk, number: int) -> "OwnershipJournal":
-        """Open a journal that ends with an intact frame."""
+        """Open the journal file with this number for appending. The file must not end in a partly written record."""
         file = disk.open(journal_name(number))
         return cls(disk, number, file, file.size())
 
     @property
     def grown(self) -> bool:
-        """Whether the journal is large enough to be replaced."""
+        """Whether the journal file has grown enough to be replaced by a snapshot."""
         return self._file.size() - self._state_size > max(MIN_GROWTH, self._state_size)
 
     def append(self, frames: list[bytes]) -> None:
@@ -68,7 +75,7 @@ class OwnershipJournal:
             raise disk_failure(error) from error
 
     def replace(self, frames: Iterable[bytes]) -> None:
-        """Switch to a new journal that starts with `frames`.
+        """Replace the journal file with a new one that begins with the encoded records `frames`.
 
         Raises `OSError` if the old journal remains in use, or `StoreFailedError` if the result is unknown.
         """

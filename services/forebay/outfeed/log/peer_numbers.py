@@ -11,7 +11,7 @@ from forebay.outfeed.log.disk_files import read_file, sync_names, write_fresh
 
 NAME = "peers.json"
 MAX_PEERS = 255 * 8
-"""A record's bitmap is at most 255 bytes."""
+"""Maximum number of peers, since a record's bitmap has at most 255 bytes."""
 
 
 class PeerNumbers:
@@ -50,7 +50,7 @@ class PeerNumbers:
         return len(self._numbers)
 
     def items(self) -> dict[str, int]:
-        """Return a copy of the numbers by UID."""
+        """Return a new dictionary that maps each peer's UID to its number in the feed log's bitmaps."""
         return dict(self._numbers)
 
     def add(self, uid: str) -> int:
@@ -69,7 +69,7 @@ class PeerNumbers:
             self._save({**self._numbers, **new})
 
     def remove(self, uid: str) -> None:
-        """Durably free the number of a peer that has no bits left."""
+        """Durably free the number of a peer that needs no more articles."""
         self._save({other: number for other, number in self._numbers.items() if other != uid})
 
     def _save(self, numbers: dict[str, int]) -> None:

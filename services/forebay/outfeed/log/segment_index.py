@@ -5,11 +5,14 @@ from bisect import bisect_right
 from collections.abc import Sequence
 
 INDEX_STEP = 256
-"""One in this many records is indexed."""
+"""Number of feed log records per index entry. The index stores the file offset of only every Nth record."""
 
 
 class SegmentIndex:
-    """The slot and file offset of every `INDEX_STEP`th record of a segment."""
+    """A sparse index that locates records in one segment file of the feed log.
+
+    For one in every `INDEX_STEP` records, it stores the record's number and its byte offset.
+    """
 
     def __init__(self) -> None:
         self.size = 0
@@ -19,7 +22,11 @@ class SegmentIndex:
         self._offsets = array("I")
 
     def add(self, slots: Sequence[int], starts: Sequence[int], base: int, size: int) -> None:
-        """Index appended records. `starts` are offsets relative to `base`, and `size` is the new file size."""
+        """Update the index for records that were appended to the segment file.
+
+        `slots` has the records' indexes within the segment. `starts` has their byte offsets, counted from the file
+        offset `base`. `size` is the new file size.
+        """
         for position in range(-self._count % INDEX_STEP, len(slots), INDEX_STEP):
             self._slots.append(slots[position])
             self._offsets.append(base + starts[position])
@@ -27,7 +34,7 @@ class SegmentIndex:
         self.size = size
 
     def span(self, first: int, last: int) -> tuple[int, int]:
-        """Return a byte range that contains the slots from `first` to `last`."""
+        """Return a byte range of the file that contains the records with the indexes from `first` to `last`."""
         block = bisect_right(self._slots, first) - 1
         following = bisect_right(self._slots, last)
         end = self._offsets[following] if following < len(self._slots) else self.size

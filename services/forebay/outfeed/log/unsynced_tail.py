@@ -1,4 +1,8 @@
-"""The end of the feed log that is durable only as copies in the message store: how it is synced, and restored."""
+"""Protects the newest feed log records, which are not synced to disk yet, against a power failure.
+
+Backup copies of them are kept in the message store until the log is synced, and lost records are restored from those
+copies at startup.
+"""
 
 from collections import deque
 from collections.abc import Sequence
@@ -25,7 +29,12 @@ class _MarkedSegment:
 
 
 class UnsyncedTail:
-    """Keeps the copies of a segment's records until it is synced. Only `sync` may run beside the appending thread."""
+    """Protects feed log records that are not yet synced to disk against a power failure.
+
+    It keeps backup copies of them in the message store until the log is synced.
+
+    `sync` is the only method that may run while another thread appends to the log.
+    """
 
     def __init__(self, disk: Disk, store: MessageStore, fault: DiskFault) -> None:
         self._disk = disk
@@ -33,16 +42,23 @@ class UnsyncedTail:
         self._fault = fault
         self._segment: _MarkedSegment | None = None
         self._copies: deque[tuple[bytes, int]] = deque()
-        """The ID of each copy, and the message file that was current after it was written."""
+        """The backup copies whose records are not yet synced in the log, oldest first.
+
+        Each item has the copy's ID, and the message store file that was being appended to after the copy was written.
+        """
         self._lock = Lock()
 
     @property
     def has_copies(self) -> bool:
-        """Whether records await a sync of the segment."""
+        """Whether some feed log records are not synced yet, and rely on their backups in the message store."""
         return bool(self._copies)
 
     def begin(self, number: int, file: File) -> Marker:
-        """Return the marker for a segment's copies, and create it if needed. Raises `OSError` or `StoreFailedError`."""
+        """Start using backup copies for the unsynced records of the log segment `number`.
+
+        This creates a marker file unless there is one already, and returns the marker. Recovery uses the copies only
+        while that file exists. Raises `OSError` or `StoreFailedError`.
+        """
         if self._segment is None:
             marker = Marker.new(number)
             self._disk.make_folder(GUARD)
@@ -52,11 +68,14 @@ class UnsyncedTail:
         return self._segment.marker
 
     def add(self, copy_id: bytes) -> None:
-        """Record that the records of a copy have been appended to the segment."""
+        """Remember the backup copy `copy_id`, whose records were just appended to the feed log without a sync.
+
+        The copy is kept in the message store until the log is synced.
+        """
         self._copies.append((copy_id, self._store.current_file))
 
     def sync(self) -> None:
-        """Sync the segment, and release its copies. Raises `StoreFailedError`."""
+        """Sync the log segment, and release the copies of its records. Raises `StoreFailedError`."""
         with self._lock:
             if self._fault.error:
                 raise self._fault.error
@@ -64,7 +83,10 @@ class UnsyncedTail:
                 self._sync(self._segment)
 
     def end(self) -> None:
-        """Like `sync`, and then invalidate all copies, so that the log stands alone. Needs no free space."""
+        """Sync the current log segment, and stop using the backup copies of its records for recovery.
+
+        This also works on a full disk.
+        """
         with self._lock:
             if self._segment:
                 self._sync(self._segment)
@@ -92,9 +114,10 @@ class UnsyncedTail:
 
 
 def restore_tail(disk: Disk, store: MessageStore, reserve: Reserve) -> None:
-    """Write back what a power loss took from the log. Raises `OSError`.
+    """Restore feed log records that were lost in a power failure, from backups in the message store.
 
-    Call it before the log is opened, and before the store's recount, which drops the copies.
+    Call this before opening the feed log. Also call it before the message store recomputes its reference counts,
+    because that deletes the backups. Raises `OSError`.
     """
     marker = find_marker(disk.names(GUARD))
     if marker and disk.exists(segment_name(marker.segment)):

@@ -19,13 +19,13 @@ class Connections(NamedTuple):
     """A peer's connection counts, by state."""
 
     active: int
-    """Established, with unanswered commands."""
+    """Number of established connections with unanswered commands."""
     idle: int
-    """Established, with no unanswered commands."""
+    """Number of established connections without unanswered commands."""
     sleeping: int
-    """Waiting to reconnect."""
+    """The configured maximum number of connections while the peer waits to reconnect, and otherwise 0."""
     most: int
-    """The configured maximum. The name is a JSON key."""
+    """The configured maximum number of connections. This field's name also appears in the status page's JSON."""
 
 
 def peer_stats(peers: Iterable[Peer], now: float) -> list[Json]:
@@ -80,18 +80,18 @@ def _stats(status: pb.PeerStatus, refusals: pb.PeerRefusals) -> Json:
         "window": status.window,
         "queue": _queue(status),
         "backlog": _backlog(status.backlog),
-        "dropped_by_reason": {each.reason: each.articles for each in status.dropped_by_reason},
+        "dropped_by_reason": {drop.reason: drop.articles for drop in status.dropped_by_reason},
         "oldest_seconds": oldest,
         "oldest_seconds_by_place": {
-            PLACES[each.place]: each.age.ToMilliseconds() / 1000 for each in status.waiting_ages
+            PLACES[wait.place]: wait.age.ToMilliseconds() / 1000 for wait in status.waiting_ages
         },
         "refusals": [
             {
-                "outcome": pb.Refused.Name(each.outcome).removeprefix("REFUSED_").lower(),
-                "text": each.text,
-                "articles": each.articles,
+                "outcome": pb.Refused.Name(refusal.outcome).removeprefix("REFUSED_").lower(),
+                "text": refusal.text,
+                "articles": refusal.articles,
             }
-            for each in refusals.refusals
+            for refusal in refusals.refusals
         ],
     }
 

@@ -46,7 +46,7 @@ class StatusPage:
             raise web.HTTPBadRequest(text="format must be html or json\n")
         peers = self._cached_stats()
         if (name := request.query.get("peer")) is not None:
-            peers = [each for each in peers if each["name"] == name]
+            peers = [peer for peer in peers if peer["name"] == name]
             if not peers:
                 raise web.HTTPNotFound(text=f"peer {name!r} not found: omit `peer` to show all\n")
         feeders = feeder_stats(self._get_feeders()) if name is None else []
@@ -73,9 +73,9 @@ def status_html(title: str, peers: Sequence[Json], feeders: Sequence[Json]) -> s
     if feeders:
         tables.append(_feeders(feeders))
     alerts = [
-        Badge(f"Peer {each['name']} is failing: {each['last_error'] or each['reason']}", Health.FAILED)
-        for each in peers
-        if _state(each).health is Health.FAILED
+        Badge(f"Peer {peer['name']} is failing: {peer['last_error'] or peer['reason']}", Health.FAILED)
+        for peer in peers
+        if _state(peer).health is Health.FAILED
     ]
     return render_status_page(f"Outfeed {title}", tables, "Counters start at zero when the service starts.", alerts)
 
@@ -95,19 +95,19 @@ def _peers(peers: Sequence[Json]) -> Table:
     )
     rows = [
         [
-            each["name"],
-            _state(each),
-            each["accepted"],
-            _number(each["accept_pct"]),
-            _number(each["articles_per_second"]),
-            each["queued"] + each["deferred"] + each["in_flight"],
-            _number(each["oldest_seconds"]),
-            *each["connections"].values(),
-            each["window"],
-            _yes(each["streaming"]),
-            *(_yes(each[name]) for name in ("no_check", "tls", "compressed")),
+            peer["name"],
+            _state(peer),
+            peer["accepted"],
+            _number(peer["accept_pct"]),
+            _number(peer["articles_per_second"]),
+            peer["queued"] + peer["deferred"] + peer["in_flight"],
+            _number(peer["oldest_seconds"]),
+            *peer["connections"].values(),
+            peer["window"],
+            _yes(peer["streaming"]),
+            *(_yes(peer[name]) for name in ("no_check", "tls", "compressed")),
         ]
-        for each in peers
+        for peer in peers
     ]
     return Table("Peers", headers, rows)
 
@@ -124,7 +124,7 @@ def _spooling(peers: Sequence[Json]) -> Table:
         *("peer", ">overflow", ">on close", ">sleeping", ">unspooled", ">entries now", ">bytes now", ">segments"),
         *(">max bytes", ">max age, s", ">article bytes", ">max article bytes", ">dead letter bytes"),
     )
-    rows = [[each["name"], *(each[name] for name in names), *_backlog(each["backlog"])] for each in peers]
+    rows = [[peer["name"], *(peer[name] for name in names), *_backlog(peer["backlog"])] for peer in peers]
     return Table("Spooled to the backlog", headers, rows)
 
 
@@ -133,15 +133,15 @@ def _backlog(peers: Json) -> list[object]:
 
 
 def _dropped(peers: Sequence[Json]) -> Table | None:
-    rows = [[each["name"], count, reason] for each in peers for reason, count in each["dropped_by_reason"].items()]
+    rows = [[peer["name"], count, reason] for peer in peers for reason, count in peer["dropped_by_reason"].items()]
     return Table("Dropped", ("peer", ">articles", "reason"), rows) if rows else None
 
 
 def _waiting(peers: Sequence[Json]) -> Table:
     locations = ("log", "queue", "backlog", "deferred", "resend")
     rows = [
-        [each["name"], *(_number(each["oldest_seconds_by_place"].get(location)) for location in locations)]
-        for each in peers
+        [peer["name"], *(_number(peer["oldest_seconds_by_place"].get(location)) for location in locations)]
+        for peer in peers
     ]
     return Table("Age of the oldest article, in seconds", ("peer", *(f">{location}" for location in locations)), rows)
 
@@ -150,11 +150,11 @@ def _queues(peers: Sequence[Json]) -> Table:
     headers = ("peer", ">now", ">mean", ">max", ">size", *(f">{name}" for name in BUCKETS))
     rows = [
         [
-            each["name"],
-            *(each["queue"]["length"], _number(each["queue"]["mean"]), each["queue"]["longest"], each["queue"]["size"]),
-            *_shares(list(each["queue"]["looks"].values())),
+            peer["name"],
+            *(peer["queue"]["length"], _number(peer["queue"]["mean"]), peer["queue"]["longest"], peer["queue"]["size"]),
+            *_shares(list(peer["queue"]["looks"].values())),
         ]
-        for each in peers
+        for peer in peers
     ]
     return Table("Memory queue occupancy", headers, rows)
 
@@ -167,16 +167,16 @@ def _bytes(peers: Sequence[Json]) -> Table:
 
 def _refusals(peers: Sequence[Json]) -> Table:
     rows = [
-        [each["name"], refusal["articles"], refusal["outcome"].replace("_", " "), refusal["text"]]
-        for each in peers
-        for refusal in each["refusals"][:TOP_REFUSALS]
+        [peer["name"], refusal["articles"], refusal["outcome"].replace("_", " "), refusal["text"]]
+        for peer in peers
+        for refusal in peer["refusals"][:TOP_REFUSALS]
     ]
     return Table("Refusals", ("peer", ">articles", "outcome", "text"), rows)
 
 
 def _errors(peers: Sequence[Json]) -> Table | None:
     rows = [
-        [each["name"], each["reason"], each["last_error"]] for each in peers if each["reason"] or each["last_error"]
+        [peer["name"], peer["reason"], peer["last_error"]] for peer in peers if peer["reason"] or peer["last_error"]
     ]
     return Table("Errors", ("peer", "state reason", "last error"), rows) if rows else None
 
@@ -184,12 +184,12 @@ def _errors(peers: Sequence[Json]) -> Table | None:
 def _feeders(feeders: Sequence[Json]) -> Table:
     _, *names = feeders[0]
     headers = ("feeder", *(f">{name.replace('_', ' ')}" for name in names))
-    return Table("Feeders", headers, [list(each.values()) for each in feeders])
+    return Table("Feeders", headers, [list(feeder.values()) for feeder in feeders])
 
 
 def _columns(caption: str, peers: Sequence[Json], names: Sequence[str]) -> Table:
     headers = ("peer", *(f">{_TITLES.get(name) or name.removesuffix('_bytes').replace('_', ' ')}" for name in names))
-    return Table(caption, headers, [[each["name"], *(each[name] for name in names)] for each in peers])
+    return Table(caption, headers, [[peer["name"], *(peer[name] for name in names)] for peer in peers])
 
 
 def _shares(counts: Sequence[int]) -> list[str]:

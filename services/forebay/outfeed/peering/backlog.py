@@ -1,12 +1,13 @@
-"""A peer's backlog: moves article references (tokens) between its memory queue and its streams in Redis.
+"""Moves a peer's waiting articles between its memory queue and its backlog in Redis streams.
 
-While Redis is full, the peer's feed goes on:
+Redis stores only references to the articles. The articles themselves are recorded in the feed log on disk. Sending
+continues while Redis is full:
 
-- Entries are still read, acknowledged, and moved between streams, since none of that takes more memory.
-- A packed entry would grow by a move. It is acknowledged instead, and its article goes on without an entry. After a
-  crash, the audit finds that article in the feed log.
-- New articles that overflow stay in the feed log, and deferred ones are parked there.
-- The first dead letters are stored anyway, so that they can be listed, replayed and purged.
+- Redis entries are still read, acknowledged, and moved between streams, because none of that needs more memory.
+- A compressed entry would need more memory if it were moved. It is acknowledged instead, and its article is sent or
+  retried without a Redis entry. After a crash, that article is restored from the feed log.
+- New articles that do not fit into the memory queue wait in the feed log. So do articles that the peer has deferred.
+- Up to `FORCED_DEAD_LETTERS` dead letters are written to Redis anyway, so that users can list, replay and purge them.
 """
 
 import asyncio
@@ -33,17 +34,17 @@ from forebay.spill import (
 )
 
 APPEND_BATCH = 4000
-"""Maximum number of tokens per append."""
+"""Maximum number of article references per append to Redis."""
 READ_BATCH = 1000
-"""Maximum number of entries per read from the resend stream."""
+"""Maximum number of entries per read from the Redis stream that is being sent to the peer."""
 FORCED_DEAD_LETTERS = 1000
-"""Number of a peer's dead letters that even a full Redis has to take."""
+"""Number of a peer's dead letters that are written to Redis even when it is full."""
 MAX_BACKOFF_EXPONENT = 100
-"""Number of tries after which the delay stops growing, to avoid a floating-point overflow."""
+"""Number of attempts after which the retry delay stops growing, to avoid a floating-point overflow."""
 
 
 class BacklogOwner(Protocol):
-    """The peerfeed, as seen by its backlog."""
+    """The interface through which a peer's Redis backlog reaches its memory queue and the feed log."""
 
     counters: PeerCounters
     queue: PeerQueue
@@ -53,43 +54,65 @@ class BacklogOwner(Protocol):
         """Return whether the peer still needs the article."""
 
     def logged(self, seq: int) -> bool:
-        """Return whether the article was dispatched from the feed log and is still owned by it."""
+        """Return whether an article is waiting or in flight for the peer without being safely in Redis.
+
+        The feed log then keeps track of the article. `seq` is its sequence number in that log.
+        """
 
     def needs_all(self, seqs: list[int]) -> bool:
-        """Return whether `needs` is true for every article."""
+        """Return whether the peer still needs all of these articles."""
 
     def filter_logged(self, seqs: list[int]) -> set[int]:
-        """Return the articles for which `logged` is true."""
+        """Return the sequence numbers among `seqs` of unfinished articles that are not safely in Redis.
+
+        These articles were queued for the peer, and the feed log keeps track of them.
+        """
 
     def mark_handed_off(self, seqs: Iterable[int]) -> None:
-        """Record that Redis holds these articles, so the peer's checkpoint may pass them."""
+        """Record that these articles are now stored in Redis.
+
+        The peer's saved position in the feed log (its checkpoint) may then advance beyond them.
+        """
 
     def take_back(self, seqs: list[int]) -> None:
-        """Record that the feed log owns these articles again, because they lose their entries."""
+        """Make the feed log responsible for these unsent articles again, as they are being removed from Redis."""
 
     def unpark(self, limit: int) -> list[Token]:
-        """Return up to `limit` parked articles to memory."""
+        """Read up to `limit` deferred articles back from the feed log.
+
+        The peer asked to retry these articles later. They were left in the log because Redis could not store them.
+        """
 
     def dropped(self, dropped: Dropped, tokens: list[Token]) -> None:
-        """Release articles that a limit or a compaction removed and that have no other copy pending."""
+        """Record that the peer will not receive these articles, because their Redis entries were dropped.
+
+        `dropped` gives the cause: a size limit, an age limit or a compaction. `tokens` must not include articles that
+        are still queued for the peer somewhere else.
+        """
 
     @property
     def next_flush(self) -> int:
-        """Number of the feed log flush that will make the releases so far durable."""
+        """The number that the feed log's next flush will have.
+
+        Flushes are numbered consecutively. A flush saves to disk which articles the peers no longer need.
+        """
 
     @property
     def flushed(self) -> int:
-        """Number of the last completed flush."""
+        """The number of the last completed flush of the feed log to disk. Flushes are numbered consecutively."""
 
     @property
     def is_sending(self) -> bool:
         """Whether a connection is up."""
 
     async def trim(self) -> None:
-        """Drop the articles that exceed the size limit or must make room on the disk. Raises `SpillError`."""
+        """Drop some of the peer's articles if its backlog is over its size limit or the disk is nearly full.
+
+        Also drop the dead letters that exceed their age or count limit. Raises `SpillError`.
+        """
 
     def refilled(self) -> None:
-        """Signal that the queue has tokens again."""
+        """Signal that articles were read from Redis into the peer's memory queue, and are ready to send."""
 
 
 @dataclass(frozen=True)
@@ -99,7 +122,7 @@ class DeferralBackoff:
     first: float
     """Delay after the first deferral."""
     factor: float = 1.0
-    """Multiplier applied each time that all the articles are deferred again."""
+    """The factor by which the retry delay grows with each further attempt that the peer defers."""
     maximum: float = 3600.0
 
     def after(self, tries: int) -> float:
@@ -109,18 +132,24 @@ class DeferralBackoff:
 
 
 class PendingDeadLetter(NamedTuple):
-    """A token waiting to be written to the dead-letter stream."""
+    """An article that is waiting to be written to the dead-letter stream."""
 
     token: Token
     reason: str
 
 
 class UnsyncedAppends:
-    """Appends that Redis has not confirmed as durable, oldest first. The feed log still owns their articles."""
+    """Tracks the appends to a peer's backlog that Redis has not yet confirmed to be on disk, oldest first.
+
+    Redis could still lose these entries, so their articles also remain pending in the feed log until the confirmation.
+    """
 
     def __init__(self) -> None:
         self.in_doubt = False
-        """Whether an append may have been lost although Redis did not restart. An audit must decide."""
+        """Whether a write to Redis may have been lost, although Redis did not restart.
+
+        The peer's entries in Redis must then be compared with the feed log.
+        """
         self._appended: deque[tuple[Durable, list[int]]] = deque()
         self._seqs: set[int] = set()
 
@@ -131,12 +160,15 @@ class UnsyncedAppends:
         return seq in self._seqs
 
     def add(self, durable: Durable, seqs: list[int]) -> None:
-        """Record an append."""
+        """Track articles that were just appended to Redis, until `durable` reports that they are on its disk."""
         self._appended.append((durable, seqs))
         self._seqs.update(seqs)
 
     async def confirmed(self) -> list[int] | None:
-        """Pop the oldest append if it is durable and return its seqs, else None. Raises `SpillUnavailableError`."""
+        """Stop tracking the oldest append if Redis has saved it, and return its articles' sequence numbers.
+
+        Return None if there is no append, or if Redis has not saved it to disk yet. Raises `SpillUnavailableError`.
+        """
         if not self._appended or not self._appended[0][0].done:
             return None
         durable, seqs = self._appended[0]
@@ -150,7 +182,10 @@ class UnsyncedAppends:
         return seqs
 
     def forget(self) -> set[int]:
-        """Remove and return all seqs, for an audit to resolve."""
+        """Stop tracking all appends that Redis has not confirmed, and return their articles' sequence numbers.
+
+        The caller must then check whether Redis really has those articles.
+        """
         seqs, self._seqs = self._seqs, set()
         self._appended.clear()
         self.in_doubt = False
@@ -158,7 +193,7 @@ class UnsyncedAppends:
 
 
 class ResendReader:
-    """Refills a peer's memory queue from the resend stream."""
+    """Refills a peer's memory queue from its backlog in Redis."""
 
     def __init__(self, owner: BacklogOwner, resend_index: ResendIndex, unsynced: UnsyncedAppends) -> None:
         self._owner = owner
@@ -166,17 +201,23 @@ class ResendReader:
         self._unsynced = unsynced
 
     def enqueue(self, entries: list[Entry]) -> list[bytes]:
-        """Queue the entries to send. Return the IDs of redundant ones, which are settled or already pending."""
+        """Put the articles of these Redis entries into the peer's memory queue.
+
+        Return the IDs of the entries that are redundant, because their articles are already finished or queued.
+        """
         if not entries or self._enqueue_all(entries):
             return []
         return [entry_id for entry in entries if (entry_id := self._enqueue_one(entry))]
 
     def only_in_log(self, seq: int) -> bool:
-        """Return whether the article was dispatched from the feed log and has not been written to Redis."""
+        """Return whether an article has been queued in memory for the peer, but not written to Redis."""
         return self._owner.logged(seq) and seq not in self._unsynced
 
     def _enqueue_all(self, entries: list[Entry]) -> bool:
-        """Fast path: queue all entries if none is redundant. Otherwise change nothing and return False."""
+        """Add a batch of Redis entries to the peer's memory queue at once, which is faster than one by one.
+
+        If any entry is unreadable, duplicated or no longer needed, change nothing and return False.
+        """
         entry_ids, data = zip(*entries, strict=True)
         try:
             tokens = decode_all(data)
@@ -210,26 +251,40 @@ class ResendReader:
 
 
 class DroppedEntryReleaser:
-    """Releases from the feed log the entries that a limit or a compaction removed from Redis."""
+    """Tells the feed log that a peer no longer needs the articles that were dropped from its Redis backlog.
+
+    Articles are dropped by a size or age limit, or by a compaction.
+    """
 
     def __init__(self, owner: BacklogOwner, spool: Spool, lacks: Callable[[int], bool]) -> None:
-        """`lacks` is `Backlog.lacks`."""
+        """Create the object that marks articles dropped from Redis as no longer needed by the peer.
+
+        `lacks` takes an article's sequence number. It returns True if the peer needs the article, and the article is
+        neither queued in memory nor in flight.
+        """
         self._owner = owner
         self._spool = spool
         self._lacks = lacks
         self._forget_after_flush = 0
-        """The flush after which Redis may forget the entries that a compaction dropped; 0 if none."""
+        """The number of the feed log flush that will record the articles dropped by a compaction, or 0.
+
+        Redis keeps a list of the dropped entries. That list may be deleted only after this flush has completed.
+        """
 
     async def enforce(self) -> None:
-        """Enforce the backlog's size and age limits. Raises `SpillError`."""
+        """Drop the oldest articles from Redis while the peer's backlog exceeds its size or age limit.
+
+        Raises `SpillError`.
+        """
         while dropped := await self._spool.enforce():
             self._release_entries(dropped)
 
     async def release(self) -> bool:
-        """Release the next entries that a compaction dropped, and return whether there may be more.
+        """Record in the feed log that the peer no longer needs articles that a compaction dropped from Redis.
 
-        An audit would otherwise treat them as lost. Redis forgets them once the release is durable. Raises
-        `SpillError`.
+        Otherwise, the next comparison of Redis with the feed log would treat those articles as lost. Each call handles
+        one batch from Redis' list of dropped entries, and returns whether there may be more. The list is deleted once
+        the change to the feed log is on disk. Raises `SpillError`.
         """
         if dropped := await self._spool.dropped():
             self._release_entries(dropped)
@@ -246,9 +301,10 @@ class DroppedEntryReleaser:
 
 
 class Backlog:
-    """Writes to and drains one spool.
+    """A peer's backlog in Redis: stores the articles that overflow memory, and reads them back.
 
-    All I/O happens in the `drain` task. The methods that the peerfeed calls only update memory and wake that task.
+    All I/O happens in the `drain` task. The other methods that the peer's feed calls only update memory and wake that
+    task.
     """
 
     def __init__(
@@ -259,7 +315,10 @@ class Backlog:
         self.error: SpillError | None = SpillUnavailableError("not connected to Redis yet")
         """The error that prevents appends, or None."""
         self.needs_audit = False
-        """Whether articles were dropped without their entries, so that the counters have to be corrected."""
+        """Whether the peer's counters must be recomputed by scanning its Redis streams.
+
+        This is set when articles were dropped without removing their Redis entries.
+        """
         self.unsynced = UnsyncedAppends()
         self.discards = DroppedEntryReleaser(owner, spool, self.lacks)
         self._owner = owner
@@ -273,55 +332,70 @@ class Backlog:
         self._dead_letters: deque[PendingDeadLetter] = deque()
         self._writing = False
         self._is_empty = False
-        """Whether the last step left no stream to read."""
+        """Whether the backlog's background task found nothing left to read in Redis on its last pass."""
         self._min_tries = 0
-        """Fewest tries of any token deferred since the last promotion; 0 if unknown."""
+        """The lowest number of attempts among the articles deferred since the last retry, or 0 if unknown.
+
+        It sets the delay before the deferred articles in Redis are retried.
+        """
 
     # Called by the peerfeed
 
     @property
     def writable(self) -> bool:
-        """Whether entries can be appended."""
+        """Whether articles can currently be appended to the peer's backlog in Redis."""
         return self.error is None
 
     @property
     def congested(self) -> bool:
-        """Whether deferrals and dead letters arrive faster than a working Redis takes them, so sending should pause."""
+        """Whether to pause sending, because deferrals and dead letters arrive faster than Redis stores them."""
         return self.writable and len(self._deferred) + len(self._dead_letters) >= self._queue.size
 
     @property
     def takes_dead_letters(self) -> bool:
-        """Whether Redis or memory has room for another dead letter."""
+        """Whether another dead letter can be stored, either in Redis or in memory until Redis accepts writes."""
         return self.writable or len(self._dead_letters) < self._queue.size
 
     @property
     def pending_deferrals(self) -> int:
-        """Number of deferred articles not yet written to the deferred stream, including the parked ones."""
+        """Number of articles that the peer has deferred (asked to retry later), and that are not in Redis yet.
+
+        They wait in memory or in the feed log.
+        """
         return len(self._deferred) + len(self._owner.parked)
 
     @property
     def oldest_pending_deferral(self) -> int | None:
-        """Earliest arrival time of the deferrals in memory, in milliseconds since the epoch."""
+        """The arrival time of the oldest deferred article that waits in memory to be written to Redis.
+
+        It is in milliseconds since the epoch, or None if there is no such article.
+        """
         return min((token.arrival for token in self._deferred), default=None)
 
     @property
     def pending_dead_letters(self) -> int:
-        """Number of tokens not yet written to the dead-letter stream."""
+        """Number of articles not yet written to the dead-letter stream."""
         return len(self._dead_letters)
 
     @property
     def pending_dead_bytes(self) -> int:
-        """Size of the articles that `pending_dead_letters` counts."""
+        """Total size in bytes of the dead-lettered articles that have not been written to Redis yet."""
         return sum(pending.token.size for pending in self._dead_letters)
 
     @property
     def is_draining(self) -> bool:
-        """Whether entries can be read and dropped, which also works while Redis is full."""
+        """Whether articles can currently be read and deleted from the backlog in Redis.
+
+        That is possible even while Redis is full.
+        """
         return self.error is None or isinstance(self.error, SpillFullError)
 
     @property
     def has_unread(self) -> bool:
-        """Whether Redis has, or is about to have, unread entries other than deferred ones."""
+        """Whether the peer's backlog in Redis has entries that have not been read yet, or is being written.
+
+        Entries that wait for a retry after a deferral do not count.
+        """
         state = self.spool.state
         return self._writing or state.backlog.entries > 0 or state.resend.entries > len(self._resend_index)
 
@@ -330,23 +404,29 @@ class Backlog:
         self._wakeup.set()
 
     def request_refill(self) -> None:
-        """Wake the drain task if Redis has something to read. A peer that keeps up asks after every batch."""
+        """Wake the task that refills the peer's memory queue, unless the backlog in Redis is empty.
+
+        A peer that keeps up calls this after every batch.
+        """
         if not self._is_empty:
             self._wakeup.set()
 
     def by_origin(self, tokens: Sequence[Token]) -> tuple[list[Token], list[Token]]:
-        """Split tokens into those from the feed log and those from the resend stream."""
+        """Split articles into those that came from the feed log and those that were read back from Redis."""
         return self._resend_index.by_origin(tokens)
 
     def finish(self, tokens: list[Token]) -> list[Token]:
-        """Acknowledge settled tokens in the resend stream, and return those that came from the feed log."""
+        """Acknowledge the Redis entries of articles that need no further attempt at sending.
+
+        Return those of the articles that have no Redis entry.
+        """
         fresh, entry_ids = self._resend_index.finish(tokens)
         if entry_ids:
             self.spool.ack(entry_ids)
         return fresh
 
     def defer(self, tokens: Iterable[Token]) -> None:
-        """Queue tokens for the deferred stream."""
+        """Queue articles for the Redis stream of deferred articles."""
         tokens = list(tokens)
         self._deferred.extend(tokens)
         tries = min((token.tries for token in tokens), default=0)
@@ -356,7 +436,10 @@ class Backlog:
         self.wake()
 
     def park_deferrals(self) -> None:
-        """If Redis takes no new entries, park the deferrals that have none."""
+        """If Redis cannot be written, remove from memory the deferred articles that have no Redis entry.
+
+        They then wait for their retry in the feed log on disk.
+        """
         if self.writable or not self._deferred:
             return
         fresh, resent = self.by_origin(pop(self._deferred, len(self._deferred)))
@@ -364,7 +447,10 @@ class Backlog:
         self.park(fresh)
 
     def park(self, tokens: list[Token]) -> None:
-        """Let articles without an entry wait in the feed log. One that has not been tried is due at once."""
+        """Let deferred articles wait for their retry in the feed log on disk, because Redis cannot take them.
+
+        The usual retry delay applies, except to articles that have never been sent, which have no delay.
+        """
         now, seqs = self._now(), [token.seq for token in tokens]
         self._owner.parked.add(tokens, lambda tries: now + (self._delay_ms(tries) if tries else 0))
         self._resend_index.mark_moved(seqs)
@@ -374,37 +460,44 @@ class Backlog:
         return int(self.deferral_backoff.after(tries) * 1000)
 
     def dead_letter(self, tokens: Iterable[Token], reason: str) -> None:
-        """Queue tokens for the dead-letter stream."""
+        """Queue articles for the dead-letter stream."""
         self._dead_letters.extend(PendingDeadLetter(token, reason) for token in tokens)
         self.wake()
 
     def take_unwritten(self, kind: Kind, choose: Callable[[Iterable[Token]], int]) -> list[Token]:
-        """Remove as many of the first dead letters or deferrals that wait for Redis as `choose` returns."""
+        """Remove and return the oldest articles that wait to be written to Redis as dead letters or deferrals.
+
+        `kind` is DEAD or DEFERRED, and selects the in-memory queue. `choose` receives the articles of that queue, and
+        returns how many to remove.
+        """
         if kind is Kind.DEFERRED:
             return pop(self._deferred, choose(self._deferred))
         count = choose(pending.token for pending in self._dead_letters)
         return [pending.token for pending in pop(self._dead_letters, count)]
 
     def extract_unwritten(self, kind: Kind, seqs: Container[int]) -> list[Token]:
-        """Remove these articles from the dead letters or deferrals that wait for Redis."""
+        """Remove and return the articles in `seqs` from an in-memory queue of pending writes to Redis.
+
+        `kind` selects the queue: deferred articles or dead letters.
+        """
         if kind is Kind.DEFERRED:
             return extract(self._deferred, lambda token: token.seq in seqs)
         return [pending.token for pending in extract(self._dead_letters, lambda pending: pending.token.seq in seqs)]
 
     def holds(self, seq: int) -> bool:
-        """Return whether a token from the resend stream is in memory or in flight."""
+        """Return whether this article was read from the backlog in Redis, and is now queued in memory or in flight."""
         return self._resend_index.holds(seq)
 
     def lacks(self, seq: int) -> bool:
-        """Return whether the peer needs an article that has no token in memory or in flight."""
+        """Return whether the peer needs an article that is neither queued in memory nor in flight."""
         return self._owner.needs(seq) and not self.in_memory(seq)
 
     def in_memory(self, seq: int) -> bool:
-        """Return whether an article has a token in memory or in flight."""
+        """Return whether the article with the sequence number `seq` is queued in memory or being sent to the peer."""
         return self.holds(seq) or self._resend_reader.only_in_log(seq)
 
     async def settled(self) -> None:
-        """Wait until all pending writes are durable in Redis."""
+        """Wait until every article that is queued for writing to Redis has been stored there durably."""
         async with self._stepped:
             await self._stepped.wait_for(lambda: not self._pending())
 
@@ -415,12 +508,19 @@ class Backlog:
     # Called by the spool supervisor
 
     def reset_resend(self, *, restarted: bool) -> None:
-        """Prepare to reread the resend stream from its checkpoint after a reload. Tokens in flight are kept."""
+        """Discard the articles read from Redis that wait in memory, so that they will be read again.
+
+        Call this after reacquiring the lease on the peer's streams, because reading then restarts at the last saved
+        position. Articles that were sent and await a reply are still remembered.
+        """
         self._resend_index.lose({token.seq for token in self._queue.resent}, restarted=restarted)
         self._queue.resent.clear()
 
     async def drain(self) -> None:
-        """Run until the spool becomes unusable, which raises `SpillError`."""
+        """Run the loop that writes the peer's overflowing articles to Redis and reads them back for sending.
+
+        It runs until Redis fails. Raises `SpillError` when that happens.
+        """
         while True:
             await self._wakeup.wait()
             self._wakeup.clear()
@@ -430,7 +530,7 @@ class Backlog:
     # One step
 
     async def _step(self) -> bool:
-        """Do one round of work, and return whether there may be more."""
+        """Write, read and trim the backlog in Redis once, and return whether more work may remain."""
         await self._write_all()
         released = await self.discards.release()
         refilled = await self._refill()
@@ -463,7 +563,10 @@ class Backlog:
             await self._append(Kind.BACKLOG, tokens, self._queue.spilling)
 
     async def _append(self, kind: Kind, tokens: list[Token], origin: deque[Token]) -> None:
-        """Append tokens that exist only in memory. Any that Redis does not take are returned to `origin`."""
+        """Write articles from memory to the peer's Redis stream of the given kind.
+
+        The articles were taken from the queue `origin`. Any that could not be written are put back at its head.
+        """
         try:
             durable = await self.spool.append(kind, [token.encode() for token in tokens])
         except SpillFullError as error:
@@ -482,7 +585,10 @@ class Backlog:
         self.unsynced.add(durable, seqs)
 
     async def _move_deferred(self) -> None:
-        """Move the deferrals that came from the resend stream."""
+        """Move newly deferred articles from the Redis stream being sent to the stream that holds retries.
+
+        Deferred articles that did not come from Redis are left in memory.
+        """
         fresh, resent = self.by_origin(self._deferred)
         if not resent:
             return
@@ -498,14 +604,22 @@ class Backlog:
             self._resend_index.leave(token.seq)
 
     def _detach_if_refused(self, tokens: list[Token], error: BaseException) -> None:
-        """Acknowledge the entries that a full Redis cannot move, so that they do not hold up the resend stream."""
+        """Handle a failure to move articles from one of the peer's Redis streams to another.
+
+        If the cause is that Redis is full, acknowledge the articles' old entries anyway, so that sending can continue.
+        The articles are not lost, because they are marked as pending in the feed log again.
+        """
         if isinstance(error, SpillFullError):
             seqs = [token.seq for token in self.by_origin(tokens)[1]]
             self._owner.take_back(seqs)
             self.spool.ack(self._resend_index.detach(seqs))
 
     async def _append_deferred(self) -> None:
-        """Append the other deferrals, and a batch of the parked ones."""
+        """Append to Redis the articles that the peer has deferred and that have no Redis entry yet.
+
+        These are the articles in memory, plus one batch of those that were left in the feed log while Redis could not
+        take them.
+        """
         if self._owner.parked:
             self.defer(self._owner.unpark(READ_BATCH))
         while self._deferred:
@@ -531,7 +645,11 @@ class Backlog:
             self._track_append(fresh, durable)
 
     def _next_dead_letters(self, limit: int) -> list[PendingDeadLetter]:
-        """Pop the dead letters that came from the resend stream or, if there are none, up to `limit` others."""
+        """Remove and return the next batch of dead letters that wait in memory to be written to Redis.
+
+        If some of them were read from Redis and only have to be moved to the dead-letter stream, return all of those.
+        Otherwise, return up to `limit` dead letters that need a new entry.
+        """
         waiting = pop(self._dead_letters, len(self._dead_letters))
         self._dead_letters.extend(pending for pending in waiting if not self._resend_index[pending.token.seq])
         resent = [pending for pending in waiting if self._resend_index[pending.token.seq]]
@@ -542,7 +660,10 @@ class Backlog:
         return DeadLetter(token.encode(), pending.reason, token.tries, self._now(), self._resend_index[token.seq])
 
     async def _refill(self) -> bool:
-        """Read from the resend stream if the queue is low, promoting an older segment if that stream is empty."""
+        """Read more articles from Redis if the peer's memory queue is running low, and return whether any were read.
+
+        When the current Redis stream is exhausted, continue with the peer's next one.
+        """
         if not (self._owner.is_sending and self._queue.running_low):
             return False
         count = min(READ_BATCH, max(1, self._queue.size // 2))

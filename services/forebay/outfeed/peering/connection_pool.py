@@ -24,26 +24,32 @@ log = structlog.stdlib.get_logger(__name__)
 _VALID_OUTCOMES = frozenset({Outcome.ACCEPTED, Outcome.REFUSED, Outcome.REJECTED, Outcome.DEFERRED})
 """Outcomes that show that the peer is working."""
 SURPLUS_GRACE = 10.0
-"""Seconds that a surplus connection has to finish its articles in flight."""
+"""Seconds that a connection above the current limit has to finish its articles in flight."""
 
 
 class ArticleSource(Protocol):
-    """The peerfeed, as seen by its pool: like `Feed`, but without per-connection events."""
+    """The interface through which a connection pool gets articles to send and reports their outcomes.
+
+    It serves the whole pool of one peer, whereas `Feed` serves a single connection.
+    """
 
     def take(self, limit: int) -> list[Token]:
-        """See `Feed`."""
+        """Return up to `limit` articles to offer next, in order."""
 
     def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:
-        """See `Feed`."""
+        """Return the articles' bodies, or None if they are passed to `on_loaded` after a disk read."""
 
     def suspect(self, tokens: list[Token]) -> None:
-        """See `Feed`."""
+        """Report articles that the peer failed on while it handled other articles normally.
+
+        The articles are then suspected of causing these failures, which do not count against the peer.
+        """
 
     def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
-        """See `Feed`."""
+        """Report the outcome of offering articles, with the peer's reply."""
 
     def requeue(self, tokens: list[Token]) -> None:
-        """See `Feed`."""
+        """Give back the articles that were unsent or unanswered when a connection closed."""
 
     def broke(self, token: Token) -> None:
         """Report that the connection dropped while this was the only article on it."""
@@ -74,13 +80,16 @@ class PoolSettings:
 
 
 class PooledConnection:
-    """A connection with its statistics. Implements `Feed` for that connection."""
+    """One connection of a pool, with its statistics. It supplies that connection with articles as a `Feed`."""
 
     def __init__(self, pool: "ConnectionPool", number: int, address: str, opened: float) -> None:
         self.number = number
         self.address = address
         self.opened = opened
-        """Unix time at which dialing began or, once the connection is up, the handshake completed."""
+        """The Unix time at which the connection completed its handshake.
+
+        Until that happens, it is the time at which the connection attempt began.
+        """
         self.is_up = False
         self.is_secured = pool.settings.connection.tls is not None
         """Whether TLS is used. There is no fallback to plain text."""
@@ -91,7 +100,7 @@ class PooledConnection:
         self._pool = pool
         self._source = pool.source
         self._taken = 0
-        """Number of articles that are neither settled nor requeued."""
+        """Number of articles that this connection has taken for sending, and not yet finished or given back."""
 
     @property
     def is_idle(self) -> bool:
@@ -142,7 +151,10 @@ class ConnectionPool:
         self.source = source
         self.settings = settings
         self.held = ""
-        """Reason that no connection may be open; empty otherwise."""
+        """The reason that sending to the peer is paused, or "" if it is not.
+
+        While the peer is paused, the pool keeps all connections closed.
+        """
         self.last_error = ""
         self.last_error_at: float | None = None
         self._peer = peer
@@ -154,12 +166,15 @@ class ConnectionPool:
         self._cause: CloseCause | None = None
         self._failing_since: float | None = None
         self._failure: CloseReason | None = None
-        """The latest failure since `_failing_since`. A handshake alone does not end it, unlike `error_cause`."""
+        """The reason for the latest connection failure, or None while the peer works.
+
+        A successful handshake is not enough to clear this value, although it does clear `error_cause`.
+        """
         self._dial: asyncio.Task[None] | None = None
         self._initial = settings.initial
-        """Initial connections that remain to be opened."""
+        """Number of connections that are still to be opened at startup, even if no article is queued."""
         self._probe_at: float | None = None
-        """When to repeat a failed attempt even if no article waits. Nothing else would show that the peer is back."""
+        """The time at which to reconnect after a failure even if no article waits, to notice the peer's return."""
         self._start = clock.monotonic() + settings.start_delay
         self._scaler = ConnectionScaler(settings.growth)
         self.disconnects = DisconnectTracker()
@@ -197,7 +212,10 @@ class ConnectionPool:
         return self._backoff.remaining()
 
     def wake(self) -> None:
-        """Wake the oldest connection with free capacity, so that surplus connections become idle."""
+        """Tell the oldest connection that has room for more articles to start sending.
+
+        Preferring the oldest lets connections that are not needed become idle.
+        """
         for pooled in self._connections:
             if pooled.connection.capacity > 0:
                 pooled.connection.wake()
@@ -209,9 +227,10 @@ class ConnectionPool:
             self._open()
 
     def poll(self, waiting: int, fullness: float) -> None:
-        """Check timeouts, and add a connection if articles found all connections busy on two polls in a row.
+        """Check the connections' timeouts, and adjust the number of connections. Call this once per second.
 
-        Call once per second. `waiting` counts the sendable articles; `fullness` is the queue occupancy, from 0 to 1.
+        A connection is added if articles were waiting and all connections were busy on two calls in a row. `waiting` is
+        the number of articles that are ready to send. `fullness` says how full the peer's queue is, from 0 to 1.
         """
         for pooled in list(self._connections):
             pooled.connection.poll(asyncio.get_running_loop().time())
@@ -232,7 +251,10 @@ class ConnectionPool:
             self._end_failure()
 
     def _needs_nothing(self) -> bool:
-        """Return whether no attempt and no article is outstanding, as after a peer has closed an idle connection."""
+        """Return whether the pool is idle: it has no article in flight, and is not trying to reconnect.
+
+        This is the case after an idle timeout, for example.
+        """
         is_retrying = (bool(self._initial) or self._probe_at is not None) and not self.is_up
         return not is_retrying and all(pooled.is_idle for pooled in self._connections)
 
@@ -248,12 +270,12 @@ class ConnectionPool:
         return len(self._connections) < limit and not self.dialing and self._may_open()
 
     def answered(self, outcome: Outcome, count: int) -> None:
-        """Report answered articles to the scaler."""
+        """Report `count` articles with this outcome to the component that scales the number of connections."""
         taken = outcome is Outcome.ACCEPTED
         self._scaler.settle(count if taken else 0, 0 if taken else count)
 
     def hold(self, reason: str, grace: float) -> None:
-        """Close all connections and open none until `release`."""
+        """Pause the peer: close all connections within `grace` seconds, and open none until `release`."""
         self.held = reason
         self._failing_since = None
         for pooled in list(self._connections):
@@ -266,7 +288,7 @@ class ConnectionPool:
             await self._ended.wait()
 
     def release(self) -> None:
-        """Allow connections again, without backoff."""
+        """Resume connecting to the peer after `hold` has paused the pool. Any reconnection backoff is reset."""
         self.held = ""
         self._backoff.reset()
         self._hasten_probe()
@@ -276,7 +298,11 @@ class ConnectionPool:
             self._probe_at = self._clock.monotonic()
 
     def renew(self, settings: PoolSettings, grace: float) -> None:
-        """Apply new settings, closing connections that are surplus or whose hosts or connection settings changed."""
+        """Apply new settings to the pool.
+
+        If the hosts or the connection settings have changed, close all connections; otherwise close only those above
+        the new maximum. Each has `grace` seconds to finish its articles.
+        """
         same = settings.hosts == self.settings.hosts and settings.connection == self.settings.connection
         if not same or (settings.reconnect, settings.login) != (self.settings.reconnect, self.settings.login):
             self._backoff = Backoff(settings.reconnect, self._clock, Random())  # noqa: S311 - as above

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 PERIOD = 10
 """Number of one-second samples over which throughput is measured."""
 COOLDOWN_PERIODS = 6
-"""Periods to wait after an additional connection brought no gain."""
+"""Number of measurement periods to wait after an additional connection did not raise throughput."""
 MIN_GAIN = 1.05
 """Throughput ratio that justifies keeping an additional connection."""
 ACCEPT_RATIO_WINDOW = 100
@@ -17,19 +17,26 @@ class GrowthSettings:
     """The scaling policy; equivalent to `dynamic-method` 0 to 3 of innfeed(8)."""
 
     by_rate: bool = False
-    """Scale with throughput."""
+    """Whether to adjust the number of connections to the peer according to the measured throughput."""
     by_queue: bool = False
-    """Scale with queue occupancy. If both are set, they are weighted by the peer's acceptance ratio."""
+    """Whether the number of connections scales with how full the peer's memory queue is.
+
+    If `by_rate` is also set, the connection limit is a weighted average of a queue-based limit and a throughput-based
+    limit. The larger the share of articles that the peer accepts, the more weight the queue-based limit has.
+    """
     low: float = 20.0
     """Queue occupancy, in percent, below which a connection is removed."""
     high: float = 50.0
-    """Queue occupancy, in percent, above which a connection is added."""
+    """The fill level of the peer's memory queue, in percent, above which a connection is added."""
     filter: float = 0.7
     """Weight of the previous value when smoothing occupancy; at least 0 and below 1."""
 
 
 class ThroughputProbe:
-    """Hill climbing: adds one connection and keeps it if throughput improves."""
+    """Finds a good number of connections to a peer by trial.
+
+    It allows one more connection, and keeps it only if throughput improves.
+    """
 
     def __init__(self) -> None:
         self.limit = 1
@@ -40,11 +47,14 @@ class ThroughputProbe:
         self._before = 0
 
     def settle(self, count: int) -> None:
-        """Record answered articles."""
+        """Add `count` articles that the peer has answered to the throughput measurement."""
         self._settled += count
 
     def sample(self, maximum: int) -> None:
-        """Update the limit, up to `maximum`. Call once per second."""
+        """Adjust the allowed number of connections to the measured throughput, without exceeding `maximum`.
+
+        Call this once per second.
+        """
         self._samples += 1
         if self._samples < PERIOD:
             return
@@ -58,7 +68,7 @@ class ThroughputProbe:
 
 
 class ConnectionScaler:
-    """Computes a peer's connection limit from the data passed to `sample` and `settle`."""
+    """Computes how many connections to a peer may be open, from its throughput and its queue length."""
 
     def __init__(self, settings: GrowthSettings) -> None:
         self.settings = settings
@@ -68,7 +78,7 @@ class ConnectionScaler:
         self._accept_ratio = 1.0
 
     def limit(self, maximum: int) -> int:
-        """Return the current limit, between 1 and `maximum`."""
+        """Return how many connections to the peer are currently allowed, between 1 and `maximum`."""
         match self.settings.by_rate, self.settings.by_queue:
             case False, False:
                 return maximum
@@ -81,7 +91,7 @@ class ConnectionScaler:
         return max(1, min(maximum, limit))
 
     def settle(self, taken: int, declined: int) -> None:
-        """Record accepted and declined articles."""
+        """Record how many articles the peer accepted and declined, for its throughput and acceptance ratio."""
         self._probe.settle(taken + declined)
         decay = 1 - 1 / ACCEPT_RATIO_WINDOW
         self._accept_ratio = 1 - (1 - self._accept_ratio) * decay**taken

@@ -61,9 +61,10 @@ class DeadLetterFilter:
 
 
 async def replay(peer: Peer, selection: DeadLetterFilter) -> int:
-    """Requeue matching dead letters with their tries reset, also on a full Redis, and return the count.
+    """Queue the peer's dead letters that match `selection` for sending again, and return their number.
 
-    Raises `UnavailableError` if the backlog is unavailable.
+    Their attempt counts are reset. This also works while Redis is full. Raises `UnavailableError` if the peer's backlog
+    in Redis is unavailable.
     """
     if peer.backlog.error and not peer.backlog.is_draining:
         raise _unavailable(peer, peer.backlog.error)

@@ -13,7 +13,7 @@ class Window:
     """A time range on certain days of the week."""
 
     days: frozenset[int]
-    """0 is Monday."""
+    """The days of the week on which the window starts, from 0 for Monday to 6 for Sunday."""
     start: int
     """Start time, in minutes after midnight."""
     end: int

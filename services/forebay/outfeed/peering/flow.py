@@ -12,15 +12,22 @@ from forebay.outfeed.log.outcome_log import OutcomeLog
 from forebay.outfeed.token import Token
 
 MIN_BURST = 2.0
-"""Minimum bucket size, so that a late poll loses no tokens at low rates."""
+"""Minimum capacity of the rate limiter's token bucket, in articles.
+
+At a low rate, a smaller bucket would overflow when it is checked late, and fewer articles would be sent than the rate
+allows.
+"""
 
 
 class FanOutCursor(Protocol):
-    """The feed log position up to which articles have been fanned out. Later records may already be on disk."""
+    """Gives the feed log position up to which new articles have been passed to the peers' queues.
+
+    The log may already contain later articles, which the peers have not been given yet.
+    """
 
     @property
     def head(self) -> int:
-        """The first sequence number not yet fanned out."""
+        """The first sequence number that has not been passed to the peers yet."""
 
 
 @dataclass(frozen=True)
@@ -34,7 +41,7 @@ class PeerContext:
     now: Callable[[], int]
     """Wall clock, milliseconds since the epoch."""
     damage: DamageLog = field(default_factory=DamageLog)
-    """Is told of the articles that a peer loses, under its name."""
+    """The log to which articles that a peer loses are reported, under the peer's name."""
 
 
 @dataclass(frozen=True)
@@ -42,26 +49,35 @@ class FlowSettings:
     """Flow control settings of one peerfeed."""
 
     delay: float = 0.0
-    """Seconds that an article stays in the feed log after arrival, before it is dispatched."""
+    """Seconds to wait after an article's arrival before queuing it for the peer.
+
+    It stays in the feed log on disk meanwhile.
+    """
     backlog_first: bool = False
     """Whether new articles queue behind the backlog, which preserves order."""
     keeps_backlog: bool = True
-    """Whether overflow from the memory queue goes to the backlog instead of being dropped."""
+    """Whether articles that do not fit into the memory queue are queued in Redis. If not, they are dropped."""
     rate: float | None = None
     """Maximum articles per second over all connections; None means no limit."""
     headers_only: bool = False
     """Whether bodies are omitted."""
     max_age: float | None = None
-    """Seconds after its arrival and `delay` at which an article expires; None means never."""
+    """Seconds after which an unsent article expires, or None for no limit.
+
+    The time starts once `delay` has passed since the article's arrival.
+    """
     max_article_bytes: int | None = None
     """Maximum total size of the articles kept for the peer; None means no limit."""
 
 
 class RateLimiter:
-    """A token bucket that holds one second's worth of articles, and at least `MIN_BURST`."""
+    """A token bucket that limits how many articles per second are sent to a peer.
+
+    Its capacity is the number allowed in one second, but at least `MIN_BURST`.
+    """
 
     def __init__(self, rate: float | None, now: int) -> None:
-        """`rate` is in articles per second, or None for no limit. Times are in milliseconds."""
+        """Create a limiter for `rate` articles per second, or without a limit for None. Times are in milliseconds."""
         self._rate = rate
         self._tokens = 0.0
         self._updated_at = now
@@ -81,10 +97,16 @@ class RateLimiter:
 
 
 class DelayGate:
-    """Holds articles back for a fixed time after arrival. Articles must be passed in arrival order."""
+    """Holds back each article until a fixed time after its arrival, for a peer with a configured delay.
+
+    Articles must be given to it in arrival order.
+    """
 
     def __init__(self, seconds: float, now: Callable[[], int]) -> None:
-        """`now` returns the wall clock time in milliseconds since the epoch."""
+        """Create a gate that lets an article pass `seconds` after its arrival.
+
+        `now` returns the wall clock time in milliseconds since the epoch.
+        """
         self._length = int(seconds * 1000)
         self._now = now
         self._due_at = 0
@@ -94,16 +116,16 @@ class DelayGate:
 
     @property
     def holds_some(self) -> bool:
-        """Whether the last call to `held_back` held any articles."""
+        """Whether the latest check found articles that must still wait for the peer's configured delay."""
         return self._due_at > 0
 
     @property
     def holds_all(self) -> bool:
-        """Whether the oldest held article is still not due."""
+        """Whether no article may be sent yet, because even the oldest one is within the peer's configured delay."""
         return self._now() < self._due_at
 
     def held_back(self, tokens: list[Token]) -> list[Token]:
-        """Return the trailing tokens that are not due yet."""
+        """Return those of these articles that must still wait for the peer's configured delay."""
         if not self:
             return []
         latest = self._now() - self._length

@@ -8,7 +8,7 @@ from forebay.runtime.monitoring.throttled_log import LogRate, ThrottledLog
 
 LOG_RATE = LogRate(1, 60.0)
 REPORT_SECONDS = 300.0
-"""Time after the last loss for which it is reported."""
+"""Seconds for which the status keeps reporting dropped or expired articles after the last such loss."""
 
 
 class LossReporter:
@@ -16,7 +16,10 @@ class LossReporter:
 
     def __init__(self, peer: str, counters: PeerCounters, now: Callable[[], float]) -> None:
         self.reasons: set[str] = set()
-        """The reasons for recent losses; empty if there were none."""
+        """The reasons for which the peer's articles were recently dropped or expired.
+
+        Purges, withdrawals and duplicate entries do not count.
+        """
         self._peer = peer
         self._counters = counters
         self._seen: dict[str, int] = {}

@@ -1,4 +1,7 @@
-"""Restores the message IDs that a compaction has omitted from a peer's packed tokens, from the feed log."""
+"""Restores the message IDs of backlog entries that are read from Redis.
+
+A compaction may leave the IDs out to save memory, so they are looked up in the feed log.
+"""
 
 from collections.abc import Callable
 
@@ -6,18 +9,22 @@ from forebay.outfeed.log.feed_log import FeedLog
 from forebay.outfeed.token import HEADER_BYTES, Token, decode_all
 
 OMITTED = b"\0"
-"""Fills the place of an omitted ID. A real one begins with `<`."""
+"""The byte that stands in for an omitted message ID. A real one begins with `<`."""
 SEQ_BYTES = 8
 
 
 def restore_message_ids(
     feedlog: FeedLog, peer: int, on_unreadable: Callable[[list[Token]], None], entries: list[bytes]
 ) -> list[bytes]:
-    """Return the entries with their message IDs. An ID stays omitted in three cases:
+    """Fill in the message IDs that a compaction has left out of Redis entries, using the feed log.
 
-    - The peer no longer needs the article. The entry is then skipped, like any other of its kind.
-    - The record's ID has another length, so the feed log is from another history. The audit notices the difference.
-    - The record is damaged. The article can no longer be found, and `on_unreadable` must release it.
+    Return all entries. An entry is returned without its message ID in three cases:
+
+    - The peer no longer needs the article. The reader skips such an entry anyway.
+    - The message ID in the feed log has a different length than the omitted one. The entry was then written for another
+      version of the feed log, as after a restore. The next comparison of Redis with the log detects that.
+    - The feed log record is damaged, so the article cannot be found. It is passed to `on_unreadable`, which must drop
+      it.
     """
     seqs = [int.from_bytes(entry[:SEQ_BYTES]) if entry.startswith(OMITTED, HEADER_BYTES) else -1 for entry in entries]
     wanted = set(seqs) - {-1}

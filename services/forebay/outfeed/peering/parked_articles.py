@@ -1,10 +1,12 @@
-"""A peer's deferred articles that Redis cannot take, and that wait in the feed log instead (parked articles).
+"""Tracks the articles that a peer has deferred while Redis cannot store them, called parked articles.
 
-- Only their sequence numbers stay in memory, so there may be millions, and the peer's feed need not stop.
-- They are offered again after the usual delay, with their number of tries.
-- They move to Redis when it has room, because they hold the peer's checkpoint back.
-- Those that Redis refuses after all keep their due times. Otherwise, repeated attempts would postpone them forever.
-- After a restart, they are read from the feed log like any article after the checkpoint, and their tries start again.
+- The articles wait in the feed log on disk, and only their sequence numbers stay in memory. There can therefore be
+  millions of them, and sending to the peer need not stop.
+- They are sent again after the usual retry delay, and keep their attempt counts.
+- They are moved to Redis once it has room, because the peer's feed log checkpoint cannot advance past them until then.
+- If Redis refuses that move, they keep their original retry times. Otherwise, each failed move would postpone the retry
+  again.
+- After a restart, they are read from the feed log like any other unsent article, and their attempt counts start over.
 """
 
 from array import array
@@ -22,20 +24,29 @@ class _Batch(NamedTuple):
     due: int
     tries: int
     seqs: "array[int]"
-    """In descending order. Some may have been removed since."""
+    """The feed log sequence numbers of this batch's articles, in descending order.
+
+    An article that is removed from `ParkedArticles` with `discard` stays listed here, and is skipped later.
+    """
 
 
 class ParkedArticles:
-    """Times are in milliseconds since the epoch."""
+    """The articles that a peer has deferred (asked to retry later), but that Redis could not store.
+
+    They wait in the feed log. This object keeps their retry times, in milliseconds since the epoch.
+    """
 
     def __init__(self, read: Callable[[list[int]], list[Token]]) -> None:
-        """`read` returns the tokens for ascending sequence numbers from the feed log."""
+        """Create an empty set. `read` returns the feed log's article references for ascending sequence numbers."""
         self._read = read
         self._seqs = SeqSet()
         self._batches: list[_Batch] = []
-        """A heap."""
+        """The waiting articles in batches, as a heap ordered by the time of their next attempt."""
         self._moving: dict[tuple[int, int], int] = {}
-        """The due times of the articles that were last taken for Redis, by sequence number and tries."""
+        """The retry times of the articles that were most recently removed, by (sequence number, attempts).
+
+        If Redis refuses to store those articles, they are added again and get their original retry times from here.
+        """
 
     def __len__(self) -> int:
         return len(self._seqs)
@@ -45,11 +56,14 @@ class ParkedArticles:
 
     @property
     def first(self) -> int | None:
-        """The lowest sequence number, if there is one."""
+        """The lowest feed log sequence number among these deferred articles, or None if there are none."""
         return next(iter(self._seqs), None)
 
     def add(self, tokens: Iterable[Token], due: Callable[[int], int]) -> None:
-        """Park articles. `due` returns the time of the next attempt for a number of tries."""
+        """Add deferred articles, and schedule their next attempts.
+
+        `due` takes an article's number of attempts so far, and returns the time of its next attempt.
+        """
         groups: defaultdict[tuple[int | None, int], list[int]] = defaultdict(list)
         for token in tokens:
             if self._seqs.add(token.seq):
@@ -60,15 +74,18 @@ class ParkedArticles:
             heappush(self._batches, _Batch(time, tries, array("Q", sorted(seqs, reverse=True))))
 
     def discard(self, seq: int) -> bool:
-        """Remove an article, and return whether it was parked."""
+        """Remove an article, and return whether it was waiting here."""
         return self._seqs.discard(seq)
 
     def has_due(self, now: int) -> bool:
-        """Return whether `take` may find something at this time."""
+        """Return whether an article may be due for its next attempt at this time."""
         return bool(self._batches) and self._batches[0].due <= now
 
     def take(self, limit: int, now: int | None = None) -> list[Token]:
-        """Remove and return up to `limit` articles, in the order in which they are due. With `now`, only due ones."""
+        """Remove and return up to `limit` deferred articles, choosing those whose retry is due first.
+
+        With `now`, only articles that are already due are returned.
+        """
         taken: dict[int, _Batch] = {}
         while self._batches and len(taken) < limit and (now is None or self.has_due(now)):
             batch = self._batches[0]
@@ -82,7 +99,10 @@ class ParkedArticles:
         return [token._replace(tries=taken[token.seq].tries) for token in self._read(sorted(taken))]
 
     def take_oldest(self, limit: int, choose: Callable[[list[Token]], int]) -> list[Token]:
-        """Remove and return as many of the `limit` oldest articles as `choose` returns."""
+        """Remove and return some of the oldest deferred articles that wait in the feed log.
+
+        `choose` receives up to `limit` articles, oldest first. It returns how many of them to remove.
+        """
         tokens = self._read(list(islice(self._seqs, limit)))
         chosen = tokens[: choose(tokens)]
         for token in chosen:

@@ -4,7 +4,11 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 SPOOL_REASONS = ("overflow", "on-close", "sleeping")
-"""Reasons for moving articles to the backlog: queue full or backlog first; disconnect; not connected."""
+"""The metric labels that say why articles were moved from a peer's memory queue to Redis.
+
+`overflow` means that the queue was full, or that `backlogFirst` put them behind older articles. `on-close` means that
+the peer disconnected. `sleeping` means that there was no connection.
+"""
 BUCKETS = ("empty", "below 25 %", "below 50 %", "below 75 %", "below 100 %", "full")
 """Labels of the occupancy histogram. The boundaries match innfeed's status file."""
 RATE_WINDOW_SECONDS = 5
@@ -13,50 +17,55 @@ RATE_WINDOW_SECONDS = 5
 
 @dataclass(slots=True)
 class PeerCounters:
-    """Article counters of one peer. Every offered article is in exactly one state at any moment.
+    """Counts the articles of one peer by state, such as accepted, queued or in flight.
 
-    `queued`, `deferred` and `in_flight` are gauges; the other states only increase. `offered` includes the articles
-    recovered at startup, so the sum also holds after a restart. Fields after `in_flight` are not part of the sum.
+    Each article is in exactly one state, so the fields from `accepted` to `in_flight` add up to `offered`. This also
+    holds after a restart, because `offered` includes the articles recovered at startup. `queued`, `deferred` and
+    `in_flight` are gauges, and the counts of the other states only increase. The remaining fields are additional
+    statistics.
     """
 
     offered: int = 0
     accepted: int = 0
     refused: int = 0
-    """Not wanted by the peer (438), usually as a duplicate."""
+    """Articles that the peer did not want (438 or 435), usually as duplicates."""
     rejected: int = 0
-    """Rejected after transfer (439, or a 431 to TAKETHIS)."""
+    """Articles rejected after transfer (439, 437, or a 431 to TAKETHIS)."""
     expired: int = 0
-    """Exceeded `backlog.maxAge`."""
+    """Articles that exceeded `backlog.maxAge`."""
     dead_lettered: int = 0
     dropped: Counter[str] = field(default_factory=Counter)
-    """Dropped because of a limit, a missing body or a duplicate entry, by reason."""
+    """Dropped articles by reason, such as a limit, a missing body, a purge or a withdrawal."""
     queued: int = 0
-    """In memory, in the backlog or resend stream, or not yet dispatched from the feed log."""
+    """Number of articles that wait to be sent: in memory, in Redis, or only in the feed log."""
     deferred: int = 0
-    """In the deferred stream, about to be written to it, or parked in the feed log."""
+    """Number of articles that wait for a retry after a deferral or a failure: in Redis, memory or the feed log."""
     in_flight: int = 0
     dead_kept: int = 0
     """Dead letters that can be replayed."""
     dead_bytes: int | None = None
-    """Size of the articles of those dead letters; None until the backlog has been audited."""
+    """Total size of the replayable dead letters, or None until the backlog in Redis has been scanned."""
     requeued: int = 0
-    """Returned unanswered by a closed connection."""
+    """Articles returned unanswered by a closed connection."""
     bytes_offered: int = 0
-    """Excludes articles recovered at startup, whose sizes are unknown."""
+    """Total size of the newly routed articles.
+
+    It leaves out replayed dead letters, and the articles recovered at startup, whose sizes are unknown.
+    """
     bytes_accepted: int = 0
     bytes_refused: int = 0
     bytes_rejected: int = 0
     bytes_deferred: int = 0
-    """Counted on every deferral."""
+    """Total size of the deferred articles, counted again on every deferral."""
     deferrals: int = 0
     spooled: Counter[str] = field(default_factory=Counter)
-    """Articles moved to the backlog, by one of `SPOOL_REASONS`."""
+    """Number of articles moved from the peer's memory queue to Redis, by reason (see `SPOOL_REASONS`)."""
     unspooled: int = 0
-    """Articles read back from the backlog."""
+    """Number of articles that were read back from the peer's backlog in Redis."""
     restored: int = 0
     """Articles missing from Redis that were requeued from the feed log."""
     answers: Counter[str] = field(default_factory=Counter)
-    """Articles settled or deferred, by reply code."""
+    """Number of articles that the peer has answered, including deferrals, by NNTP reply code."""
 
     @property
     def settled(self) -> int:
@@ -71,7 +80,10 @@ class PeerCounters:
 
     @property
     def imbalance(self) -> int:
-        """Offered articles minus the sum of all states. Always 0 unless there is a bug."""
+        """The number of articles routed to the peer that are counted as neither finished nor still to be delivered.
+
+        It is a consistency check, and is 0 unless there is a bug.
+        """
         return self.offered - self.settled - self.owed
 
     def offer(self, count: int, size: int = 0) -> None:
@@ -81,9 +93,10 @@ class PeerCounters:
         self.bytes_offered += size
 
     def recover(self, deferred: int, dead: int) -> None:
-        """Set the deferred and dead-letter counts to what an audit found in Redis.
+        """Correct the counters to match the numbers of deferred articles and dead letters found in Redis.
 
-        Dead letters from before startup count as offered and dead-lettered. Those that Redis lost are offered again.
+        If Redis has more dead letters than were counted, as after a restart, the extra ones move from queued to
+        dead-lettered. If it has lost some, those count as newly offered and queued.
         """
         found = dead - self.dead_kept
         if found > 0:
@@ -96,7 +109,10 @@ class PeerCounters:
         self.deferred = deferred
 
     def replay(self, count: int, size: int = 0) -> None:
-        """Count replayed dead letters as offered again."""
+        """Record that `count` dead letters were queued for sending again.
+
+        They are added to `offered` and `queued`, like new articles.
+        """
         # A crash may leave dead letters for articles that are also queued.
         count = min(count, self.dead_kept)
         self.dead_kept -= count
@@ -173,7 +189,7 @@ class PeerCounters:
         self.expired += count
 
     def recall(self, count: int) -> None:
-        """Move articles from deferred to queued, when a deferred segment becomes the resend stream."""
+        """Count `count` articles as queued again instead of deferred, for example because their retry is due."""
         # After a crash the deferred stream may hold some that are settled, or counted elsewhere.
         count = min(count, self.deferred)
         self.deferred -= count
@@ -181,11 +197,11 @@ class PeerCounters:
 
 
 class QueueOccupancy:
-    """A histogram of a memory queue's length, sampled once per second since startup."""
+    """A histogram of how full a peer's in-memory article queue has been, with one sample per second."""
 
     def __init__(self) -> None:
         self.samples = [0] * len(BUCKETS)
-        """Number of samples in each bucket."""
+        """A histogram of how full the peer's queue has been: the number of samples for each range in `BUCKETS`."""
         self.max_length = 0
         self._sum = 0
 
@@ -203,7 +219,7 @@ class QueueOccupancy:
 
 
 def bucket(length: int, size: int) -> int:
-    """Return the index in `BUCKETS` for a queue length."""
+    """Return the index of the fill-level range in `BUCKETS` for a queue with `length` of `size` places used."""
     if not length:
         return 0
     return 5 if length >= size else 1 + 4 * length // size

@@ -1,4 +1,4 @@
-"""Decides which problems of a peer the Outfeed reports. Every view shows this list."""
+"""Decides which problems of a peer the Outfeed reports. All status displays use these functions, so they agree."""
 
 from collections.abc import Iterator
 
@@ -9,7 +9,10 @@ from forebay.runtime.service import GRACE_SECONDS, Degradation
 
 KIND = "Peerfeed"
 BEHIND_SECONDS = 60.0
-"""Time that the oldest article must have waited for a peer with a backlog in Redis to count as behind."""
+"""Seconds of waiting after which a peer with a backlog in Redis is reported as falling behind.
+
+The time is that of its oldest waiting article, not counting any configured delay.
+"""
 REMEDIES = {
     CloseCause.TLS_FAILED: "check spec.tls and the peer's certificate",
     CloseCause.REFUSED: "ask the peer's administrator to accept this feed",
@@ -20,7 +23,10 @@ DEFAULT_REMEDY = "check that the peer is running, and that the Peerfeed has its 
 
 
 def peer_degradations(peer: Peer) -> Iterator[Degradation]:
-    """Yield why a peer gets no articles, unless that is intended, and its recent losses."""
+    """Yield the problems to report for a peer.
+
+    They are an invalid configuration or a lasting connection failure, and articles that were recently dropped.
+    """
     name = peer.options.name
     if peer.options.problem:
         yield Degradation("PeerMisconfigured", f"sending is paused: {peer.options.problem}", KIND, name)

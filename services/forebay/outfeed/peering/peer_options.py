@@ -39,13 +39,17 @@ class PeerOptions:
     hours: FeedHours | None = None
     """Schedule for feeding the peer; None means always."""
     adopted_id: str | None = None
-    """ID of its stored data, from the catalog; None: its UID."""
+    """The ID under which the peer's articles are stored, as assigned by the lifecycle manager.
+
+    It differs from the peer's UID if the peer has taken over an earlier peer's articles. If it is None, the UID is
+    used.
+    """
     problem: str = ""
     """Configuration error, if any. Such a peer accumulates articles, and no connection is opened."""
 
     @property
     def data_id(self) -> str:
-        """The ID of the peer's articles in the feed log and of its spool in Redis."""
+        """The ID under which the peer's articles are stored in the feed log and in Redis."""
         return self.uid if self.adopted_id is None else self.adopted_id
 
     def rules(self, number: int) -> PeerRules:

@@ -10,10 +10,13 @@ T = TypeVar("T")
 
 
 class PeerQueue:
-    """The tokens of one peer that are in memory and not on a connection.
+    """The in-memory queue of articles that wait to be sent to one peer.
 
-    `fresh` holds up to `size` tokens from the feed log. When it is full, its oldest tokens move to `spilling` to be
-    appended to the backlog. `resent` holds tokens read from the resend stream.
+    It holds references to the articles, in three parts:
+
+    - `fresh` holds up to `size` articles from the feed log.
+    - `spilling` holds the oldest articles that overflowed `fresh`, until they are written to the backlog in Redis.
+    - `resent` holds articles that were read back from Redis.
     """
 
     def __init__(self, size: int, spill_fraction: float) -> None:
@@ -28,7 +31,7 @@ class PeerQueue:
 
     @property
     def overflowing(self) -> bool:
-        """Whether the backlog has fallen so far behind that nothing more may be pushed."""
+        """Whether so many overflowed articles wait to be written to Redis that the queue takes no new ones."""
         return len(self.spilling) >= self.size
 
     @property
@@ -37,15 +40,20 @@ class PeerQueue:
         return len(self.fresh) + len(self.resent) <= self.size // 4
 
     def push(self, tokens: Iterable[Token]) -> None:
-        """Append fresh tokens. If the queue is full, its oldest tokens overflow."""
+        """Append new articles to the memory queue.
+
+        If it overflows, its oldest articles move to `spilling`, where they wait to be written to Redis.
+        """
         self.fresh.extend(tokens)
         while len(self.fresh) > self.size:
             self._overflow(max(1, int(self.size * self.spill_fraction)))
 
     def take(self, limit: int, *, spilling_too: bool = False, resent_first: bool = False) -> list[Token]:
-        """Pop up to `limit` tokens to send: fresh ones first, unless `resent_first` is set.
+        """Remove and return up to `limit` articles to send to the peer.
 
-        Set `spilling_too` while the backlog is unavailable. Overflowed tokens are the oldest and then go first.
+        By default, new articles are returned before those that were read back from Redis. `resent_first` reverses that
+        order. With `spilling_too`, the articles that wait to be written to Redis come before both, because they are the
+        oldest. Set it while Redis is unavailable.
         """
         if spilling_too and self.spilling:
             return pop(self.spilling, limit)
@@ -53,17 +61,20 @@ class PeerQueue:
         return pop(first, limit) or pop(second, limit)
 
     def put_back(self, fresh: Iterable[Token], resent: Iterable[Token]) -> None:
-        """Return requeued tokens to the head of the queues that they came from."""
+        """Put articles back at the head of the queue, because the peer did not answer them.
+
+        `fresh` lists the articles that were read from the feed log, and `resent` lists those that were read from Redis.
+        """
         put_back(self.fresh, list(fresh))
         put_back(self.resent, list(resent))
 
     def spill_all(self) -> None:
-        """Mark all fresh tokens for the backlog."""
+        """Move all new articles in the memory queue to `spilling`, where they wait to be written to Redis."""
         self.spilling.extend(self.fresh)
         self.fresh.clear()
 
     def take_spilling(self, limit: int) -> list[Token]:
-        """Pop the next batch for the backlog."""
+        """Pop the next batch of articles to write to the backlog in Redis."""
         return pop(self.spilling, limit)
 
     def _overflow(self, count: int) -> None:

@@ -6,42 +6,61 @@ from itertools import islice
 from forebay.outfeed.token import Token
 
 MAX_CONSECUTIVE_FAILURES = 20
-"""Consecutive failures after which the peer is blamed instead of the articles."""
+"""Number of articles that must fail in a row before the peer itself is considered to be failing.
+
+From then on, failures no longer count toward dead-lettering the articles.
+"""
 MAX_SUSPECTS = 10_000
 """Maximum number of articles remembered as having failed while others succeeded."""
 ISOLATE_AFTER = 3
-"""Disconnects with the same article in flight after which articles are sent one at a time."""
+"""Number of disconnects during which the same article must be in flight to start a search for it.
+
+The search sends articles one at a time, to find the one that makes the peer disconnect.
+"""
 MAX_TRACKED = 10_000
-"""Maximum number of articles whose disconnects are counted."""
+"""Maximum number of articles for which the number of disconnects while in flight is remembered."""
 
 
 @dataclass(frozen=True)
 class DeadLetterPolicy:
-    """Limits at which an article is dead-lettered."""
+    """The limits on failures, deferrals and age at which an article becomes a dead letter for a peer."""
 
     failures: int = 3
-    """Maximum number of failures."""
+    """The limit on failed attempts to send an article to the peer, at which it becomes a dead letter."""
     deferrals: int | None = None
     """Maximum number of deferrals; None means no limit."""
     deferral_age: float | None = None
-    """Age in seconds beyond which a deferred article is dead-lettered; None means no limit."""
+    """An article that the peer defers is dead-lettered if it arrived more than this many seconds ago.
+
+    None means no limit.
+    """
 
 
 class PoisonDetector:
-    """Decides whether a peer's failures (5xx and similar) count against the articles.
+    """Decides whether a peer's error replies (such as 5xx) are caused by bad articles or by the peer.
 
-    They do, until so many occur in a row that the peer must be at fault; then none counts until the next valid reply.
-    Articles that failed between successes are suspects. Suspects are deferred and retried together, so their
-    consecutive failures say nothing about the peer.
+    Normally, each error counts toward dead-lettering its article. If many articles fail in a row, the peer is assumed
+    to be at fault, and errors stop counting until it sends a valid reply.
+
+    An article that failed while others succeeded is a suspected poison message. Such articles are retried together, and
+    so tend to fail in a row. Their failures are therefore not taken as a sign that the peer is at fault.
     """
 
     def __init__(self, limits: DeadLetterPolicy) -> None:
         self.limits = limits
         self._streak: list[int] = []
-        """Sequence numbers of the current run of failures, excluding suspects. At most `MAX_CONSECUTIVE_FAILURES`."""
+        """Sequence numbers of the articles that have failed since the peer's last valid reply.
+
+        Articles that are already suspected poison messages are left out. The list has at most
+        `MAX_CONSECUTIVE_FAILURES` items.
+        """
         self._suspects: set[int] = set()
         self._breakers: list[Token] = []
-        """Articles on which the connection dropped since the last valid reply; bounded like `_streak`."""
+        """The articles that were in flight during a disconnect since the peer's last valid reply.
+
+        If the peer then sends a valid reply, it evidently works, so these articles become suspected poison messages.
+        The list has at most `MAX_CONSECUTIVE_FAILURES` items.
+        """
 
     @property
     def peer_is_failing(self) -> bool:
@@ -49,21 +68,24 @@ class PoisonDetector:
         return len(self._streak) >= MAX_CONSECUTIVE_FAILURES
 
     def good_answer(self) -> None:
-        """Record a valid reply, which ends the run of failures."""
+        """Record a valid reply from the peer, which resets the count of consecutive failures."""
         self._streak.clear()
         if self._breakers:
             self.suspect(self._breakers)
             self._breakers = []
 
     def suspect(self, tokens: list[Token]) -> None:
-        """Mark articles that failed between valid replies. May be called just before or after `failed`."""
+        """Mark articles as suspected poison messages, because they failed while others succeeded.
+
+        This may be called just before or just after `failed` for the same articles.
+        """
         if len(self._suspects) + len(tokens) > MAX_SUSPECTS:
             self._suspects.clear()
         self._suspects.update(token.seq for token in tokens)
         self._streak = [seq for seq in self._streak if seq not in self._suspects]
 
     def failed(self, tokens: list[Token]) -> tuple[list[Token], list[Token]]:
-        """Split failed tokens into those to retry and those to dead-letter."""
+        """Split failed articles into those to retry and those to dead-letter."""
         streak = [token.seq for token in tokens if token.seq not in self._suspects]
         self._streak += streak[: MAX_CONSECUTIVE_FAILURES - len(self._streak)]
         if self.peer_is_failing:
@@ -73,7 +95,12 @@ class PoisonDetector:
         return retry, dead_letters
 
     def broke(self, tokens: list[Token]) -> tuple[list[Token], list[Token]]:
-        """Like `failed`, for a disconnect. It counts only against a suspect, or after a valid reply."""
+        """Handle a disconnect with these articles in flight, and return (to retry, to dead-letter).
+
+        The disconnect counts as a failed attempt for each article if all of them are already suspected poison messages,
+        or if the peer has not failed since its last valid reply. Otherwise the peer may be at fault, and all the
+        articles are retried without counting an attempt.
+        """
         known = all(token.seq in self._suspects for token in tokens)
         counts = known or not self._streak
         if not known:
@@ -83,7 +110,7 @@ class PoisonDetector:
         return _count_try(tokens, self.limits.failures) if counts else (tokens, [])
 
     def deferred(self, tokens: list[Token], now: int) -> tuple[list[Token], list[Token]]:
-        """Split deferred tokens into those to retry and those to dead-letter. `now` is in epoch milliseconds."""
+        """Split deferred articles into those to retry and those to dead-letter. `now` is in epoch milliseconds."""
         self.good_answer()
         retry, dead_letters = _count_try(tokens, self.limits.deferrals)
         if self.limits.deferral_age is None:
@@ -101,31 +128,38 @@ def _count_try(tokens: list[Token], limit: int | None) -> tuple[list[Token], lis
 
 
 class DisconnectTracker:
-    """Finds the article that makes a peer drop its connections.
+    """Finds out which article makes a peer drop its connections.
 
-    A disconnect does not identify the article, because replies may be lost with it. After repeated disconnects,
-    articles are therefore sent one at a time per connection, until all are answered or one causes a disconnect.
+    Several articles are usually in flight at a disconnect, and replies to them may have been lost, so any of them could
+    be the cause. After repeated disconnects, each connection therefore sends only one article at a time. That continues
+    until all those articles are answered, or one of them causes a disconnect.
     """
 
     def __init__(self) -> None:
         self._left = 0
         self._counts: dict[int, int] = {}
-        """Disconnects by sequence number, most recent last."""
+        """How often the connection broke while each article was in flight, by the article's sequence number.
+
+        The most recently affected articles come last.
+        """
 
     @property
     def isolating(self) -> bool:
-        """Whether each connection is limited to one article."""
+        """Whether each connection may have only one article in flight, to find the one causing disconnects."""
         return self._left > 0
 
     def answered(self, tokens: list[Token]) -> None:
-        """Record articles that received a reply."""
+        """Record that the peer has answered these articles, so they are no longer suspected of causing disconnects."""
         self._left = max(0, self._left - len(tokens))
         if self._counts:
             for token in tokens:
                 self._counts.pop(token.seq, None)
 
     def broke(self, tokens: list[Token]) -> bool:
-        """Record a disconnect with these articles in flight. Return True if it identifies one as the cause."""
+        """Record that a connection broke while these articles were in flight.
+
+        Return True if that reveals the cause: articles were being sent one at a time, and only one was in flight.
+        """
         if self.isolating and len(tokens) == 1:
             self._left = 0
             return True

@@ -1,4 +1,7 @@
-"""Detects backlog entries in Redis that were not written from this data directory, as after a restore."""
+"""Detects Redis backlog entries that do not belong to the feed log in this data directory.
+
+That can happen after the directory was restored from a backup.
+"""
 
 from collections.abc import Iterable
 
@@ -8,10 +11,14 @@ from forebay.outfeed.token import Token
 
 
 def foreign_seqs(feedlog: FeedLog, peer: int, tokens: Iterable[Token]) -> set[int]:
-    """Return the sequence numbers of tokens that could be mistaken for another article, now or later.
+    """Return the sequence numbers of those articles from Redis that do not match this feed log.
 
-    Every start opens a new log segment, so two histories of a directory agree on all records that both have of a
-    segment, or on none. One record per segment is therefore read.
+    After the data directory is restored from a backup, the log reuses sequence numbers that Redis may still hold. Such
+    a Redis entry could be mistaken for a different article.
+
+    Only one record per log segment is compared. That is enough, because every start of the service opens a new segment.
+    Within one segment, the records that both versions of the log have are therefore either all the same or all
+    different.
     """
     head = feedlog.head
     diverged: dict[int, bool] = {}

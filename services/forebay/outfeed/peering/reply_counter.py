@@ -10,7 +10,10 @@ from forebay.outfeed.sending.feed import Outcome
 COUNTED = (Outcome.REFUSED, Outcome.REJECTED, Outcome.DEFERRED, Outcome.FAILED)
 """Outcomes whose replies are counted."""
 MAX_TEXTS = 40
-"""Maximum number of distinct texts per peer. Further ones count as `OTHER`."""
+"""Maximum number of different reply texts that are counted separately for one peer.
+
+Replies with further texts are counted together as `OTHER`.
+"""
 MAX_TEXT_LENGTH = 120
 OTHER = "other"
 
@@ -21,16 +24,23 @@ _ADDRESS = re.compile(
 )
 _HOST = re.compile(r"\b(?:[A-Za-z0-9](?:[A-Za-z0-9-]*[A-Za-z0-9])?\.)+[A-Za-z]{2,}\b(?!\.\*)")
 _QUOTED = re.compile(r'"(?:([A-Za-z-]*)|[^"]*)"')
-"""INN quotes either a value such as a newsgroup, which is masked, or a header name, which is kept."""
+"""Matches a quoted string in a peer's reply.
+
+If the string looks like a header name, group 1 captures it and it is kept. Other strings, such as newsgroup names, are
+masked, so that similar replies are counted together.
+"""
 _NUMBER = re.compile(r"\d+")
 
 
 class ReplyCount(NamedTuple):
-    """The number of articles that received one reply."""
+    """One reply text from a peer, with its outcome and the number of articles that received it."""
 
     outcome: Outcome
     text: str
-    """The code and normalized text, such as `439 too large: # octets`, or `OTHER`."""
+    """The reply with its variable parts masked, such as `439 too large: # octets`.
+
+    It is `OTHER` for the replies that are not counted separately.
+    """
     articles: int
 
 
@@ -52,7 +62,10 @@ class ReplyCounter:
         self._others: Counter[Outcome] = Counter()
 
     def __iter__(self) -> Iterator[ReplyCount]:
-        """Yield the counts, most frequent first, followed by one `OTHER` row per outcome."""
+        """Yield the count of each reply text, most frequent first.
+
+        Then yield, for each outcome, the total of the replies that were not counted separately, with the text `OTHER`.
+        """
         for (outcome, text), articles in self._counts.most_common():
             yield ReplyCount(outcome, text, articles)
         for outcome, articles in self._others.most_common():

@@ -7,11 +7,11 @@ OFFSET_MASK = (1 << BLOCK_BITS) - 1
 
 
 class SeqSet:
-    """A bitmap, small enough for millions of sequence numbers."""
+    """A set of sequence numbers, stored as a bitmap that is small enough for millions of them."""
 
     def __init__(self) -> None:
         self._blocks: dict[int, int] = {}
-        """The bits of each block that has any."""
+        """The bitmap of each block of sequence numbers that has a member, by block number."""
         self._count = 0
 
     def __len__(self) -> int:

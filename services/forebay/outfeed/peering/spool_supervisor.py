@@ -1,11 +1,13 @@
-"""Supervises a peer's spool: acquires it, and audits and repairs it if Redis may have lost entries.
+"""Acquires the lease on a peer's Redis streams, and repairs them if Redis may have lost entries.
 
-- After a start, a restart of Redis or a write of unknown outcome, the spool is audited before it is drained.
-- An article that the peer needs, but that is neither in Redis nor in memory, is restored from the feed log. If Redis is
-  full, it is parked.
-- A spool that was written from another history of the data directory is rebuilt, because its tokens name other
-  articles.
-- A lost lease alone needs no audit, as after a compaction: Redis' run ID and the spool's epoch reveal any loss.
+- The streams are compared with the feed log on disk before they are read. This is done at startup, after Redis has
+  restarted, and after a write that may or may not have succeeded.
+- If the peer needs an article that is neither in Redis nor in memory, its entry is recreated from the feed log. If
+  Redis is full, the article waits in the feed log instead.
+- If the streams were written for another version of the feed log, as after a restore, they are rebuilt. Their sequence
+  numbers would refer to the wrong articles.
+- Losing the lease does not by itself require a comparison. Data loss is detected by a change in Redis' run ID or in
+  `Spool.epoch`.
 """
 
 import asyncio
@@ -37,13 +39,13 @@ from forebay.spill.spool.dead_letters import decode as decode_letter
 log = structlog.stdlib.get_logger(__name__)
 
 RETRY_SECONDS = 5.0
-"""Delay between attempts to acquire the spool, unless Redis is reported available sooner."""
+"""Seconds between attempts to lease the peer's Redis streams, unless Redis is reported available sooner."""
 RESTORE_BATCH = 1000
-"""Number of lost entries to restore at once."""
+"""Number of articles per batch when articles that Redis has lost are restored from the feed log."""
 
 
 class SpoolOwner(Protocol):
-    """The peerfeed, as seen by its spool supervisor."""
+    """The interface through which `SpoolSupervisor` asks which articles a peer needs and where they wait."""
 
     name: str
     number: int
@@ -51,29 +53,37 @@ class SpoolOwner(Protocol):
 
     @property
     def cursor(self) -> int:
-        """The first feed log position that has not been dispatched."""
+        """The sequence number at which to continue reading the feed log when the peer has to catch up."""
 
     def needs(self, seq: int) -> bool:
-        """Return whether the peer still needs the article."""
+        """Return whether the peer still needs the article with the feed log sequence number `seq`."""
 
     def logged(self, seq: int) -> bool:
-        """Return whether the article was dispatched from the feed log and is still owned by it."""
+        """Return whether the article `seq` has been queued for the peer, but is not safely in Redis.
+
+        After a restart, such an article would be read from the feed log again.
+        """
 
     def mark_handed_off(self, seqs: Iterable[int]) -> None:
-        """Record that Redis holds these articles."""
+        """Record that these articles are stored in Redis, so a restart need not read them from the feed log."""
 
     def skip_spilled(self, seqs: set[int]) -> None:
-        """Skip these articles when reading the feed log, because Redis already has them."""
+        """Do not queue these articles when reading the feed log, because they are in the peer's Redis backlog."""
 
 
 class SpoolInventory:
-    """The distinct articles in a spool's streams that the peer still needs.
+    """The result of scanning a peer's Redis streams: the articles found there that the peer still needs.
 
-    Sending continues during the scan, so the counts are evaluated when they are read.
+    Each article is counted once. The peer keeps sending during the scan, so each count is computed only when it is
+    requested.
     """
 
     def __init__(self, owner: SpoolOwner, lacks: Callable[[int], bool]) -> None:
-        """`lacks` is `Backlog.lacks`."""
+        """Create an empty list of the articles that a scan finds in a peer's Redis streams.
+
+        `lacks` takes an article's sequence number. It returns True if the article is neither queued in memory nor in
+        flight.
+        """
         self.found = SeqSet()
         self.obsolete_dead_letters: list[bytes] = []
         """IDs of the dead letters whose articles the peer no longer needs."""
@@ -85,7 +95,10 @@ class SpoolInventory:
         self._owner = owner
 
     def add(self, kind: Kind, entries: Sequence[Entry]) -> list[Token]:
-        """Record entries from one kind of stream, and return their tokens."""
+        """Record entries that the scan of a peer's Redis streams has found, and return their article references.
+
+        `kind` is the kind of stream that they were in, such as backlog or dead letters.
+        """
         owner = self._owner
         cursor = owner.cursor
         readable = [(entry.id, token) for entry in entries if (token := _token(kind, entry))]
@@ -106,22 +119,28 @@ class SpoolInventory:
 
     @property
     def ahead(self) -> set[int]:
-        """Sequence numbers at or after the cursor."""
+        """Sequence numbers of the articles found in Redis that are beyond the peer's feed log read position."""
         return {seq for seq in self._ahead if seq >= self._owner.cursor}
 
     @property
     def dead(self) -> int:
-        """Number of dead letters, excluding those also in memory."""
+        """Number of dead letters found in Redis. Articles that are also queued in memory or in flight do not count."""
         return sum(map(self._lacks, self._dead))
 
     @property
     def dead_bytes(self) -> int:
-        """Size of the articles that `dead` counts."""
+        """Total bytes of the dead-lettered articles found in Redis.
+
+        Articles that are also queued in memory or in flight do not count.
+        """
         return sum(compress(self._dead_sizes, map(self._lacks, self._dead)))
 
     @property
     def deferred(self) -> int:
-        """Number of deferred articles, excluding those also in memory."""
+        """Number of deferred articles found in Redis.
+
+        Articles that are also queued in memory or in flight do not count.
+        """
         return sum(map(self._lacks, self._deferred))
 
 
@@ -130,16 +149,23 @@ def _token(kind: Kind, entry: Entry) -> Token | None:
 
 
 class SpoolSupervisor:
-    """Keeps a spool acquired and draining for the lifetime of its peer."""
+    """Keeps a peer's backlog in Redis working for as long as the peer runs.
+
+    It acquires the exclusive lease on the backlog's streams and keeps reading them. After a Redis error, it tries
+    again.
+    """
 
     def __init__(self, owner: SpoolOwner, backlog: Backlog, feedlog: FeedLog) -> None:
         self.audited = False
-        """Whether Redis is known to be complete, or has been repaired."""
+        """Whether the peer's entries in Redis were checked against the feed log, and lost ones restored."""
         self._owner = owner
         self._backlog = backlog
         self._log = feedlog
         self._history: tuple[str, int] | None = None
-        """Redis run ID and spool epoch at the last acquisition. The last audit holds while both are unchanged."""
+        """Redis' run ID and the value of `Spool.epoch` when the lease on the peer's streams was last acquired.
+
+        If either changes, Redis may have lost entries, and the streams must be compared with the feed log again.
+        """
         self._redis_available = asyncio.Event()
 
     def on_redis_available(self) -> None:
@@ -147,7 +173,10 @@ class SpoolSupervisor:
         self._redis_available.set()
 
     async def run(self) -> None:
-        """Acquire and drain the spool, retrying after every error."""
+        """Acquire the lease on the peer's Redis streams, then move articles to and from them until cancelled.
+
+        After a Redis error or the loss of the lease, start over.
+        """
         while True:
             self._redis_available.clear()
             try:
@@ -195,9 +224,10 @@ class SpoolSupervisor:
             pass
 
     async def _audit(self, spool: Spool) -> bool:
-        """Compare the articles that the peer needs with those in Redis, and restore the missing ones.
+        """Check that Redis has the articles that the peer needs, and restore missing ones from the feed log.
 
-        Returns False, without a repair, if the spool was written from another history of the data directory.
+        If Redis has entries that do not match this feed log, repair nothing and return False. That can happen after
+        data was restored from a backup.
         """
         owner = self._owner
         inventory = SpoolInventory(owner, self._backlog.lacks)
@@ -228,7 +258,11 @@ class SpoolSupervisor:
         return True
 
     def _orphans(self, found: SeqSet, doubtful: set[int]) -> list[int]:
-        """Return the needed articles that are not in Redis, in memory, or in the unread part of the feed log."""
+        """Return the sequence numbers of the articles that Redis has lost.
+
+        The peer still needs them, but they are not in Redis, not in memory, and not in the part of the feed log that it
+        has yet to read.
+        """
         owner, backlog, cursor = self._owner, self._backlog, self._owner.cursor
         orphans = []
         for seq in self._log.owed(owner.number):
@@ -240,7 +274,10 @@ class SpoolSupervisor:
         return orphans
 
     async def _restore(self, spool: Spool, orphans: list[int]) -> None:
-        """Append lost entries to the backlog again, from their records in the feed log. Park those that do not fit."""
+        """Append articles that Redis has lost to the peer's backlog again, reading them from the feed log.
+
+        `orphans` lists their sequence numbers. If Redis is full, the remaining articles keep waiting in the feed log.
+        """
         is_full = False
         for start in range(0, len(orphans), RESTORE_BATCH):
             tokens = self._log.read_each(self._owner.number, orphans[start : start + RESTORE_BATCH])

@@ -8,7 +8,7 @@ class CloseCause(StrEnum):
     """The cause of a connection closing or failing to open."""
 
     WANTED = "WANTED"
-    """Forebay closed it deliberately."""
+    """Forebay closed the connection on purpose, and not because of an error."""
     CONNECT_FAILED = "CONNECT_FAILED"
     """The host is unknown or unreachable, or refused the connection."""
     CONNECTION_LOST = "CONNECTION_LOST"

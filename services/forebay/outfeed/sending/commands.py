@@ -5,7 +5,10 @@ from collections.abc import Sequence
 from forebay.msgstore.disk import Buffer
 
 ZERO_COPY_BYTES = 32 * 1024
-"""Bodies of at least this size are written without copying. Joining smaller ones is cheaper."""
+"""Size in bytes from which an article body is passed to the socket as a buffer of its own.
+
+This avoids copying it. Smaller bodies are joined into one buffer, which is cheaper for them.
+"""
 
 
 def checks(message_ids: Sequence[bytes]) -> bytes:

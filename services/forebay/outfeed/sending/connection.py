@@ -36,7 +36,7 @@ class ConnectionSettings:
     window: int = 100
     """Maximum number of unanswered articles; at least 1."""
     connect_timeout: float = 10.0
-    """Time allowed to resolve the name, connect and receive the greeting."""
+    """Seconds allowed to resolve the peer's host name, connect, and receive its NNTP greeting."""
     response_timeout: float = 300.0
     """Time to wait for an outstanding reply."""
     idle_timeout: float = 60.0
@@ -45,13 +45,16 @@ class ConnectionSettings:
     """Age at which the connection drains and closes, so that the next one resolves the host name again."""
     network: NetworkSettings = field(default_factory=NetworkSettings)
     tls: TlsSettings | None = None
-    """None means plain text."""
+    """TLS settings, or None for plain text."""
     compress: bool = False
     """Whether to try COMPRESS DEFLATE."""
     streaming: bool = True
     """Whether to try MODE STREAM. If false, or if the peer declines, articles are sent with IHAVE."""
     headfeed: bool = False
-    """Whether to send MODE HEADFEED and omit bodies. A peer that declines is not fed."""
+    """Whether to send only the headers of articles, which is announced to the peer with MODE HEADFEED.
+
+    If the peer refuses that command, no articles are sent to it.
+    """
     nocheck: NoCheckSettings = field(default_factory=NoCheckSettings)
 
     def handshake_options(self, login: Login | None) -> HandshakeOptions:
@@ -71,16 +74,18 @@ class Phase(Enum):
 
 
 class Connection(asyncio.Protocol):
-    """One connection to a peer. It runs on the current event loop and calls `feed` only from there.
+    """One outgoing NNTP connection, which sends the articles that `feed` supplies to a peer.
 
-    The owner calls `connect` once, `poll` about once per second, and `wake` when `Feed.take` has tokens.
+    It runs on the current event loop, and calls `feed` only from that loop.
+
+    Call `connect` once, and then `poll` about once per second. Call `wake` whenever the feed has new articles to send.
     """
 
     def __init__(self, feed: Feed, settings: ConnectionSettings, login: Login | None = None) -> None:
-        """`login` holds the AUTHINFO credentials, if any."""
+        """Prepare a connection. `login` holds the AUTHINFO credentials, if any."""
         self.phase = Phase.CONNECTING
         self.close_requested = False
-        """Whether the connection is closing at the owner's request, or because it is idle or too old."""
+        """Whether the connection is closing without an error: `close` was called, or it is idle or too old."""
         self.failed_internally = False
         """Whether the connection is closing because of an error in Forebay."""
         self._feed = feed
@@ -184,7 +189,10 @@ class Connection(asyncio.Protocol):
             self._end(CloseCause.WANTED, self._close_reason)
 
     def close(self, reason: str, grace: float = 0.0) -> None:
-        """Close once all articles are settled, or after `grace` seconds (0: now). Unsettled articles are requeued."""
+        """Close the connection once the peer has answered all articles, or else after `grace` seconds.
+
+        A `grace` of 0 closes it at once. Unanswered articles are requeued.
+        """
         if grace > 0 and self.phase in (Phase.FEEDING, Phase.QUITTING):
             self._drain_and_close(reason, self._loop.time() + grace)
         else:

@@ -57,7 +57,10 @@ def _prepare(connection: socket.socket, settings: NetworkSettings) -> None:
 
 
 def _set_dscp(connection: socket.socket, dscp: int) -> None:
-    """Set the DSCP. The two low bits are reserved for congestion notification (RFC 3168)."""
+    """Set the DSCP (quality of service class) of a socket's packets.
+
+    The value is shifted by two bits, because the IP header uses those for congestion notification (RFC 3168).
+    """
     if connection.family == socket.AF_INET6:
         connection.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_TCLASS, dscp << 2)
     else:

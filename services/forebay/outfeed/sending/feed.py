@@ -1,4 +1,4 @@
-"""The interface through which a connection takes articles from its peerfeed and reports their outcomes."""
+"""The interface through which an NNTP connection gets articles to send and reports the peer's replies."""
 
 from collections.abc import Callable, Sequence
 from enum import Enum
@@ -16,24 +16,27 @@ class Outcome(Enum):
     """The result of offering an article to a peer once."""
 
     ACCEPTED = "accepted"
-    """239: the peer has the article."""
+    """239 or 235: the peer has the article."""
     REFUSED = "refused"
-    """438: the peer does not want it."""
+    """The peer does not want the article (NNTP reply 438 or 435)."""
     REJECTED = "rejected"
-    """439, or a 431 that a server wrongly gives to TAKETHIS."""
+    """The peer rejected the article after receiving it (reply 439 or 437).
+
+    A 431 in reply to TAKETHIS, which is a server bug, is treated the same way.
+    """
     DEFERRED = "deferred"
     """431 to CHECK, 436, or 403 (a temporary server fault): offer it again later."""
     FAILED = "failed"
-    """5xx, or a code that is invalid for the command. The peer may be unable to process this article."""
+    """A non-fatal 5xx, or a code that is invalid for the command. The peer may be unable to process this article."""
     MISSING = "missing"
     """The body is no longer stored; nothing was sent."""
 
 
 class FeedConnection(Protocol):
-    """A connection, as seen by its feed."""
+    """The interface through which a peer's article queue (`Feed`) notifies one of its NNTP connections."""
 
     def wake(self) -> None:
-        """Signal that `Feed.take` has tokens."""
+        """Signal that `Feed.take` has articles to send."""
 
 
 class Feed(Protocol):
@@ -43,36 +46,39 @@ class Feed(Protocol):
     """
 
     def take(self, limit: int) -> list[Token]:
-        """Return up to `limit` tokens to offer next, in order.
+        """Return up to `limit` articles to offer next, in order.
 
         If there are none, the feed calls `FeedConnection.wake` when more arrive.
         """
 
     def load(self, tokens: Sequence[Token], on_loaded: OnLoaded) -> Bodies | None:
-        """Return the bodies in order, in wire form, with None for each missing body.
+        """Return the bodies of these articles in order and in NNTP wire form, with None for a missing body.
 
-        Returns None if a disk read is needed. `on_loaded` is then called once, from the event loop, with all the bodies
-        or the read error. Until then the connection requests no other bodies, but keeps sending CHECK.
+        If some bodies must be read from disk, return None instead of a list. `on_loaded` is then called once on the
+        event loop, with all the bodies or with the read error. Until that call, the connection loads no other bodies,
+        but keeps sending CHECK commands.
         """
 
     def suspect(self, tokens: list[Token]) -> None:
-        """Report articles that failed between valid replies, which points to the articles rather than the peer.
+        """Report articles that failed while others succeeded, which suggests that the articles are at fault.
 
-        Each has been settled as FAILED, or will be in the same event loop iteration.
+        The connection also reports each of them to `settle` as FAILED, either earlier or in the same event loop
+        iteration.
         """
 
     def settle(self, outcome: Outcome, tokens: list[Token], reply: str) -> None:
         """Report an outcome. `reply` is the peer's reply without the message ID, such as `439 Duplicate`."""
 
     def requeue(self, tokens: list[Token]) -> None:
-        """Return tokens that were unsent or unanswered when the connection closed, in the order they were taken."""
+        """Give back the articles that were unsent or unanswered when the connection closed, in their original order."""
 
     def up(self, connection: FeedConnection) -> None:
         """Report that the handshake is complete."""
 
     def down(self, connection: FeedConnection, close_reason: CloseReason) -> None:
-        """Report that the connection closed, whether or not it was ever up. Called once, after `requeue`.
+        """Report that the connection has closed, or has failed to open.
 
-        This is the last call, unless the feed closes the connection from within `settle`; the remaining outcomes of the
-        same read then follow.
+        This is called once, after `requeue` has returned any unanswered articles. It is normally the connection's last
+        call. The exception is when `settle` itself closes the connection: replies that were already received are then
+        still passed to `settle` afterward.
         """

@@ -1,4 +1,7 @@
-"""The window of a streaming NNTP connection: a state machine that builds commands and matches replies, without I/O."""
+"""Tracks the articles in flight on a streaming NNTP connection, without doing any I/O.
+
+It builds the CHECK and TAKETHIS commands, and matches the peer's replies to them.
+"""
 
 from collections import deque
 from collections.abc import Callable
@@ -26,18 +29,23 @@ log = structlog.get_logger(__name__)
 
 
 class FeedWindow:
-    """The unsettled articles of one connection, by stage.
+    """Tracks the articles in progress on one streaming NNTP connection, and builds the commands to send.
 
-    An article enters the receive queue when its CHECK is sent. A 238 reply moves it to the send queue; once its body is
-    loaded and sent with TAKETHIS, it enters the receive queue again. In no-CHECK mode it starts in the send queue.
-    Bodies are sent before new CHECKs. All stages together hold at most `size` articles.
+    Each article is first offered with CHECK. If the peer requests it (reply 238), its body is loaded and sent with
+    TAKETHIS, and it then awaits a second reply. While the peer accepts nearly every article, the CHECK step can be
+    skipped.
+
+    Requested bodies are sent before new CHECK commands. At most `size` articles are in progress at once.
     """
 
     def __init__(self, feed: Feed, size: int, nocheck: NoCheckFilter, ready: Callable[[], None]) -> None:
-        """`ready` is called when a disk read completes and `fill` has output again."""
+        """Create a tracker for up to `size` articles in flight on one connection.
+
+        `ready` is called when article bodies have been read from disk, so that `fill` has commands to return again.
+        """
         self.nocheck = nocheck
         self.taking = True
-        """Set to False to drain the window."""
+        """Whether new articles may be taken for sending. Set it to False to finish only those already taken."""
         self.error: CloseReason | None = None
         """The reason that the connection must close; set by `receive`."""
         self.unanswered = 0
@@ -56,12 +64,12 @@ class FeedWindow:
 
     @property
     def capacity(self) -> int:
-        """Number of additional articles that may be taken."""
+        """Number of additional articles that this connection can take from the peer's queue now."""
         return self._size - self.unanswered - self._unsent if self.taking else 0
 
     @property
     def empty(self) -> bool:
-        """Whether every article is settled."""
+        """Whether no article on this connection is waiting to be sent or answered."""
         return not self.unanswered and not self._unsent
 
     @property
@@ -83,9 +91,9 @@ class FeedWindow:
         return [] if self.nocheck.skips else self._send_checks(now)
 
     def receive(self, data: bytes, now: float, send: Callable[[], None] = lambda: None) -> None:
-        """Parse the replies in `data` and settle their articles.
+        """Parse the peer's replies in `data`, and report the outcomes of their articles to the feed.
 
-        `send` is called before anything is settled, so that the peer does not wait for the bookkeeping.
+        `send` is called before the outcomes are reported, so that the peer does not wait for the bookkeeping.
         """
         classifier = ReplyClassifier(self.nocheck, self._isolated)
         if chunk := self._lines.add(data):
@@ -105,7 +113,7 @@ class FeedWindow:
             self._settle(outcome, tokens, reply)
 
     def abandon(self) -> list[Token]:
-        """Empty the window and return the unsettled tokens in the order they were taken."""
+        """Empty the window and return its unfinished articles in their original order."""
         sent = [(run.command, TokenRun(run.rank, run.unanswered())) for run in self._recv_queue]
         bodies = [run for command, run in sent if command is Command.TAKETHIS]
         offers = [run for command, run in sent if command is Command.CHECK]
@@ -128,7 +136,10 @@ class FeedWindow:
         self._unsent += len(run.tokens)
 
     def _load(self) -> bool:
-        """Start loading bodies if necessary, and return whether any are ready to send."""
+        """Start loading the bodies of the next articles to send, and return whether any bodies are ready.
+
+        Nothing new is started while an earlier batch is still loading or unsent.
+        """
         if self.nocheck.skips and not self._unsent and (run := self._next_run()):
             self._put(run)
         if self._send_queue and not self._loading:
@@ -161,7 +172,7 @@ class FeedWindow:
         return [checks(self._sent(run, Command.CHECK, now))] if run else []
 
     def _sent(self, run: TokenRun, command: Command, now: float) -> list[bytes]:
-        """Add a run to the receive queue and return its message IDs."""
+        """Record that `command` was sent for a batch of articles, which now await replies. Return their message IDs."""
         if not run.tokens:
             return []
         sent = SentRun(run.rank, run.tokens, command, now)
@@ -170,7 +181,11 @@ class FeedWindow:
         return sent.message_ids
 
     def _answer(self, chunk: bytes, classifier: ReplyClassifier) -> None:
-        """Match runs of identical bare replies with one comparison; fall back to line by line at the first mismatch."""
+        """Match the reply lines in `chunk` to the commands that were sent.
+
+        A series of replies with the same code is checked in one comparison, for speed. The remaining replies are
+        handled line by line.
+        """
         position, left = 0, chunk.count(b"\n")
         while left and self._recv_queue:
             run = self._recv_queue[0]

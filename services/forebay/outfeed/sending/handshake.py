@@ -1,7 +1,7 @@
 """The NNTP handshake before the first article: greeting, STARTTLS, AUTHINFO, COMPRESS and MODE STREAM.
 
-CAPABILITIES (RFC 3977 section 5.2) is sent only if its reply can save a command that might fail. This minimizes round
-trips.
+To minimize round trips, the client does not always ask for the server's capabilities (RFC 3977 section 5.2). It sends
+CAPABILITIES only if the answer could let it skip a command that the server does not support.
 """
 
 from collections.abc import Callable
@@ -24,9 +24,12 @@ LOGIN_REFUSALS = {
 }
 """Error messages for AUTHINFO reply codes (RFC 4643, section 2.3)."""
 MAX_CAPABILITIES = 100
-"""Maximum number of entries in a capability list."""
+"""Maximum number of lines accepted in a peer's reply to the NNTP CAPABILITIES command."""
 MAX_ARGUMENT_BYTES = 496
-"""RFC 3977 (section 3.1) allows 512 bytes per command line, and AUTHINFO PASS uses 16 of them."""
+"""Maximum length of a user name or password in bytes.
+
+RFC 3977 (section 3.1) allows 512 per command line, and AUTHINFO PASS uses 16 of them.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,14 +69,18 @@ class HandshakeOptions:
     streaming: bool = True
     """Try MODE STREAM, and fall back to IHAVE if the peer declines."""
     headfeed: bool = False
-    """Require MODE HEADFEED."""
+    """Whether to send MODE HEADFEED, which announces articles without bodies.
+
+    The handshake fails if the peer refuses it.
+    """
 
 
 class Handshake:
-    """A state machine in which each step handles one reply line and returns the next command.
+    """The client side of the NNTP handshake, as a state machine without I/O.
 
-    It ends with either `done` or `refusal` set. The login precedes MODE STREAM, because a server may allow streaming
-    only to authenticated clients (RFC 4643, section 2.2).
+    Each step takes one reply line from the server, and returns the next command to send. At the end, `done` is set on
+    success and `refusal` on failure. The client logs in before it sends MODE STREAM, because a server may allow
+    streaming only to authenticated clients (RFC 4643, section 2.2).
     """
 
     def __init__(self, options: HandshakeOptions = HandshakeOptions()) -> None:
@@ -89,7 +96,10 @@ class Handshake:
         self.compresses = False
         """Whether all further data is compressed."""
         self._capabilities: dict[bytes, list[bytes]] = {}
-        """Arguments by capability label; empty if no list was received."""
+        """The peer's reply to CAPABILITIES, mapping each capability name to its arguments.
+
+        It is empty if no such reply was received.
+        """
         self._listing = False
         """Whether the capability list is being received."""
         self._listed_lines = 0
@@ -98,7 +108,10 @@ class Handshake:
         self._step: Step = self._greeting
 
     def answer(self, line: bytes) -> bytes:
-        """Handle a reply line and return the next command, which may be empty."""
+        """Handle one line from the peer during the handshake, and return the next command to send.
+
+        Return `b""` if there is nothing to send.
+        """
         if self._listing:
             return self._listed(line)
         if is_reply(line):
@@ -215,6 +228,10 @@ class Handshake:
         return b""
 
     def _without_password(self, line: bytes) -> bytes:
-        """Reduce a reply to its code if it contains the password: some servers echo unknown commands."""
+        """Return a peer's reply in a form that is safe to log.
+
+        Some servers echo commands that they do not know, so if the reply contains the password, return only its
+        three-digit code.
+        """
         echoed = self._login is not None and self._login.password.reveal().encode() in line
         return line[:3] if echoed else line

@@ -13,13 +13,19 @@ from forebay.outfeed.token import Token
 
 
 class IhaveWindow:
-    """Tracks one article as it is offered, requested and sent. Has the same interface as `FeedWindow`."""
+    """Sends articles one at a time with the IHAVE command, to a peer that does not use streaming NNTP.
+
+    It has the same interface as `FeedWindow`, which does this job for streaming connections.
+    """
 
     def __init__(self, feed: Feed, nocheck: NoCheckFilter, ready: Callable[[], None]) -> None:
-        """`ready` is called when a disk read completes and `fill` has output again."""
+        """Start with no article in progress.
+
+        `ready` is called when an article's body has been read from disk, so that `fill` can return it for sending.
+        """
         self.nocheck = nocheck
         self.taking = True
-        """Set to False to drain the window."""
+        """Whether the window accepts new articles. Set it to False to drain the window."""
         self.error: CloseReason | None = None
         """The reason that the connection must close; set by `receive` and `fill`."""
         self._feed = feed
@@ -33,17 +39,17 @@ class IhaveWindow:
 
     @property
     def capacity(self) -> int:
-        """Number of additional articles that may be taken."""
+        """Number of articles that the connection can start sending now: 1 if it is free, and otherwise 0."""
         return 1 if self.taking and self.empty else 0
 
     @property
     def empty(self) -> bool:
-        """Whether no article is unsettled."""
+        """Whether no article on this connection is waiting to be sent or answered."""
         return self._sent is None and self._wanted is None
 
     @property
     def unanswered(self) -> int:
-        """Number of unanswered commands, counting an article that the peer has requested."""
+        """1 while an article is in progress, even if the peer has already asked for its body; otherwise 0."""
         return 0 if self.empty else 1
 
     @property
@@ -68,7 +74,10 @@ class IhaveWindow:
         return [b"IHAVE ", tokens[0].message_id, b"\r\n"]
 
     def receive(self, data: bytes, now: float, send: Callable[[], None] = lambda: None) -> None:
-        """Parse the reply in `data` and settle its article. `send` is called before anything is settled."""
+        """Parse the peer's reply in `data`, and report the outcome of the article to the feed.
+
+        `send` is called before the outcome is reported, so that the peer does not have to wait for that work.
+        """
         classifier = ReplyClassifier(self.nocheck, self._isolated)
         for line in split(self._lines.add(data)):
             self._answer(line, classifier)
@@ -85,7 +94,7 @@ class IhaveWindow:
             self._feed.settle(outcome, tokens, reply)
 
     def abandon(self) -> list[Token]:
-        """Empty the window and return the unsettled token, if any."""
+        """Empty the window and return its unfinished article, if any."""
         run = self._sent or self._wanted
         self._sent = self._wanted = self._bodies = None
         self.taking = False

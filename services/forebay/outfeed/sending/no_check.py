@@ -10,19 +10,22 @@ class NoCheckSettings:
     enabled: bool = True
     """Whether CHECK may be skipped at all."""
     on: float = 95.0
-    """Acceptance percentage above which CHECK is skipped."""
+    """The percentage of articles that the peer must accept for them to be sent without a prior CHECK."""
     off: float = 90.0
-    """Acceptance percentage below which CHECK resumes."""
+    """The percentage of accepted articles below which the peer is again asked with CHECK before each article."""
     filter: float = 50.0
-    """Approximate number of replies that the filter covers; at least 1."""
+    """Approximate number of recent replies over which the peer's acceptance rate is averaged; at least 1."""
 
 
 class NoCheckFilter:
-    """The no-CHECK filter of innfeed(8).
+    """Decides when to send articles without asking first with CHECK, because the peer accepts nearly all.
 
-    With filter length F, a 239 reply changes the value f to f(1-1/F)+1, and any other verdict to f(1-1/F). A 238 is not
-    a verdict. During a run of equal verdicts f moves in one direction, so one exponentiation per run switches mode
-    exactly as per-reply updates would.
+    Like innfeed(8), it keeps an exponential moving average f over about F replies, where F is `settings.filter`. An
+    accepted article changes f to f(1-1/F)+1, and a declined one (431, 438 or 439) changes it to f(1-1/F). Other
+    replies, such as a request for the body (238) or an error, leave f unchanged.
+
+    A series of equal outcomes is applied in one step, with an exponentiation. This leads to the same decision as one
+    update per reply, because f only rises or only falls during the series.
     """
 
     def __init__(self, settings: NoCheckSettings) -> None:
@@ -36,7 +39,10 @@ class NoCheckFilter:
         """Whether CHECK is currently skipped."""
 
     def accepted(self, count: int) -> None:
-        """Record `count` consecutive accepted articles."""
+        """Update the peer's acceptance rate after it has accepted `count` articles in a row.
+
+        If the rate is high enough, CHECK is skipped from now on.
+        """
         self._value = self._length - (self._length - self._value) * self._decay**count
         if self._enabled and self._value > self._high:
             self.skips = True

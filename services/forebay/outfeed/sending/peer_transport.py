@@ -13,16 +13,19 @@ from forebay.outfeed.tcp_ack import acknowledge_now
 HIGH_WATER = 1 << 18
 """Size of the write buffer, in bytes, at which the connection pauses."""
 COMPRESSION_LEVEL = 3
-"""Gives most of the savings on text in a third of the time of zlib's default."""
+"""The DEFLATE level, which gives most of the savings on text in a third of the time of zlib's default."""
 MAX_DECOMPRESSED_BYTES = 1 << 22
-"""Limit for one read. Replies are short, so more indicates a decompression bomb."""
+"""Maximum decompressed size of one read. Replies are short, so more indicates a decompression bomb."""
 MIN_STORED_BYTES = 4096
-"""Smaller pieces are always compressed."""
+"""Size in bytes below which outgoing data is compressed without first testing whether that would help."""
 STORED_BLOCK_BYTES = 0xFFFF
-"""Maximum size of an uncompressed block (RFC 1951, section 3.2.4)."""
+"""Maximum bytes in one uncompressed ("stored") block of a DEFLATE stream (RFC 1951, section 3.2.4)."""
 SAMPLE_BYTES = 512
 MAX_TEXT_VALUES = 180
-"""Distinct byte values in a sample. Text and base64 have about 60, and yEnc of compressed files has 220."""
+"""Outgoing data counts as compressible if a sample of it has at most this many distinct byte values.
+
+Text and base64 have about 60 distinct values. Compressed files in yEnc encoding have 220.
+"""
 _STORED_HEADER = Struct("<xHH")
 
 
@@ -34,7 +37,10 @@ class DeflateCodec:
         self._decompressor = zlib.decompressobj(-zlib.MAX_WBITS)
 
     def pack(self, batch: Iterable[Buffer]) -> bytes:
-        """Encode a batch so that the peer can decode all of it immediately. Binary data is not compressed."""
+        """Compress outgoing buffers, and flush the compressor so that the peer can decode them at once.
+
+        Data that looks incompressible is sent in uncompressed DEFLATE blocks.
+        """
         packed: list[Buffer] = []
         for part in batch:
             for start in range(0, len(part), STORED_BLOCK_BYTES):
@@ -71,7 +77,7 @@ class PeerTransport:
 
     def __init__(self) -> None:
         self.wrote = False
-        """Set by every write; cleared by the caller."""
+        """Whether anything has been written since the caller last cleared this."""
         self._transport: asyncio.Transport | None = None
         self._deflate: DeflateCodec | None = None
 
@@ -100,7 +106,11 @@ class PeerTransport:
         self._deflate = DeflateCodec()
 
     def write(self, batch: list[Buffer]) -> None:
-        """Send a batch, unless the transport is closing: uvloop would raise, and `connection_lost` follows anyway."""
+        """Write buffers to the peer, compressing them if compression is on.
+
+        Do nothing if the transport is closing, because uvloop would raise an error; the closure is reported through
+        `connection_lost` anyway.
+        """
         if self._transport and not self._transport.is_closing():
             self.wrote = True
             self._transport.writelines([self._deflate.pack(batch)] if self._deflate else batch)

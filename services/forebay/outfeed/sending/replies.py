@@ -30,7 +30,7 @@ class Command(Enum):
 
 
 WANTED = {Command.CHECK: b"238", Command.IHAVE: b"335"}
-"""The code that requests the article, by command."""
+"""The reply code with which a peer requests the article, by command."""
 
 OUTCOMES = {
     # A 403 (RFC 3977, section 3.2.1) is a temporary server fault, so the article is deferred in either phase.
@@ -60,7 +60,10 @@ OUTCOMES = {
         b"437": Outcome.REJECTED,
     },
 }
-"""The outcome by command and code. Any other code is `Outcome.FAILED`."""
+"""The `Outcome` that each NNTP reply code means, by the command that it answers.
+
+A code that is not listed here, in `WANTED` or in `FATAL_CODES` means `Outcome.FAILED`.
+"""
 
 
 class ReplyBuffer:
@@ -78,7 +81,10 @@ class ReplyBuffer:
 
     @property
     def overlong(self) -> bool:
-        """Whether the incomplete line is too long, even allowing for the longest message ID."""
+        """Whether the buffered part of an unfinished reply line is too long for a valid reply.
+
+        The limit leaves room for the longest possible message ID.
+        """
         return len(self._tail) > 2 * MAX_LINE
 
 
@@ -101,7 +107,10 @@ def names_other_article(line: bytes, message_id: bytes) -> bool:
 
 
 def without_id(line: bytes, message_id: bytes) -> bytes:
-    """Remove the message ID after the code, so that replies with the same cause are equal."""
+    """Return an NNTP reply without the message ID that follows its code.
+
+    Replies about different articles then compare equal if their code and text are the same.
+    """
     words = line.split(None, 2)
     if len(words) > 1 and words[1] == message_id:
         del words[1]

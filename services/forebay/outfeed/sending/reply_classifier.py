@@ -25,41 +25,51 @@ from forebay.outfeed.sending.token_run import SentRun, TokenRun
 from forebay.outfeed.token import Token
 
 DECLINED = frozenset((b"431", b"438", b"439"))
-"""Codes that count against skipping CHECK."""
+"""The NNTP reply codes with which a peer defers, refuses or rejects an article.
+
+They lower the peer's acceptance rate, which decides whether articles are sent without a prior CHECK.
+"""
 ANY_ID = b"<>"
-"""Placeholder for the message ID, so that replies with the same cause are equal."""
+"""Replaces the message ID in an NNTP reply, so that equal replies about different articles match."""
 
 
 class IsolatedFailureDetector:
-    """Finds failures that are followed by a valid reply to the same command.
+    """Finds articles that got an error reply although the peer itself is working.
 
-    Such a failure points to the article, whereas a long run of failures points to the peer. Replies to other commands
-    prove nothing: a peer may request every article and then fail on each.
+    If an error is followed by a valid reply to the same kind of command, the article is probably at fault. A long
+    series of errors suggests that the peer is. Only the same kind of command counts, because a broken peer may answer
+    every CHECK correctly and then fail on every TAKETHIS.
     """
 
     def __init__(self) -> None:
         self._streaks: dict[Command, list[Token]] = {}
-        """Failures since the last valid reply. Bounded, because a peer that only fails is disconnected."""
+        """For each NNTP command, the articles that have failed since the last valid reply to that command.
+
+        The lists stay short, because a peer that keeps failing is disconnected.
+        """
         self._found: list[Token] = []
 
     def note(self, command: Command, code: bytes, tokens: list[Token]) -> None:
-        """Record that `tokens` received `code` in reply to `command`. Call in reply order."""
+        """Record that these articles received `code` in reply to `command`. Call it in the order of the replies."""
         if code not in OUTCOMES[command] and code != WANTED.get(command):
             self._streaks.setdefault(command, []).extend(tokens)
         elif streak := self._streaks.pop(command, None):
             self._found += streak
 
     def found(self) -> list[Token]:
-        """Return the isolated failures detected since the last call."""
+        """Return the articles that are probably at fault for their error replies, and clear that list.
+
+        An article is listed once its error has been followed by a valid reply to the same kind of command.
+        """
         found, self._found = self._found, []
         return found
 
 
 class ReplyClassifier:
-    """Collects the outcomes of one socket read, in reply order.
+    """Sorts articles by outcome, such as accepted or refused, using the replies from one socket read.
 
-    `wanted` holds the articles that received 238 or 335. If `error` is set, the connection must close; the reply that
-    caused it and all later ones settle nothing.
+    `wanted` collects the articles whose bodies the peer has requested (reply 238 or 335). If a reply is fatal, `error`
+    is set and the connection must close. That reply and all later ones are not applied to any article.
     """
 
     def __init__(self, nocheck: NoCheckFilter, isolated: IsolatedFailureDetector) -> None:
@@ -72,20 +82,24 @@ class ReplyClassifier:
         self._groups: defaultdict[Command, dict[bytes, list[Token]]] = defaultdict(dict)
 
     def settled(self) -> Iterator[tuple[Outcome, list[Token], str]]:
-        """Yield the arguments for `Feed.settle`, once per distinct outcome and reply."""
+        """Yield the answered articles in groups that received the same reply, as (outcome, articles, reply text)."""
         for (outcome, reply), tokens in self._settled.items():
             yield outcome, tokens, printable(reply)
 
     def classify_uniform(self, run: SentRun, tokens: list[Token], code: bytes) -> None:
-        """Classify tokens of `run` that all received the bare reply `code <message-id>`."""
+        """Record the outcome of articles from one sent batch that all received the same reply code.
+
+        Each reply consisted of only the code and the article's message ID.
+        """
         self._group(run.command, code).extend(tokens)
         self._keep_wanted(run)
         self._count(run.command, code, tokens)
 
     def classify(self, run: SentRun, tokens: list[Token], lines: Iterator[bytes]) -> int:
-        """Classify tokens of `run`, one line each, and return how many were classified before an error.
+        """Record the outcome of each article in `tokens`, from the corresponding reply in `lines`.
 
-        Replies that differ only in the message ID are parsed once.
+        Stop at a reply that is fatal for the connection, and return the number of articles handled. Replies that differ
+        only in their message ID are parsed only once.
         """
         groups = self._groups[run.command]
         codes: list[bytes] = []
@@ -112,7 +126,10 @@ class ReplyClassifier:
         self.error = self._fatal_error(line, line, b"") or _protocol_error("unsolicited reply", line)
 
     def _fatal_error(self, line: bytes, form: bytes, message_id: bytes) -> CloseReason | None:
-        """Return the close reason if the reply is fatal. Depends only on `form`, so one check per form suffices."""
+        """Return the reason to close the connection because of this reply, or None if it can stay open.
+
+        `form` is the reply `line` without the article's message ID. The decision depends only on `form`.
+        """
         if len(form) > MAX_LINE:
             return TOO_LONG
         if not is_reply(form):
@@ -124,7 +141,10 @@ class ReplyClassifier:
         return None
 
     def _group(self, command: Command, form: bytes) -> list[Token]:
-        """Return the list that collects the articles with this reply."""
+        """Return the list in which to collect all articles that received the same reply to `command`.
+
+        `form` is the reply without the article's message ID.
+        """
         code = form[:3]
         if WANTED.get(command) == code:
             return self._now_wanted

@@ -15,7 +15,10 @@ _size = itemgetter(4)
 
 @dataclass(slots=True)
 class TokenRun:
-    """Tokens that were taken together and are at the same stage. `rank` orders runs by when they were taken."""
+    """A batch of articles that left the peer's queue together and are at the same stage of sending.
+
+    `rank` gives the order in which the batches left the queue.
+    """
 
     rank: int
     tokens: list[Token]
@@ -23,7 +26,10 @@ class TokenRun:
 
 @dataclass(slots=True)
 class SentRun(TokenRun):
-    """A run whose commands have been sent. Its first `answered` tokens have received replies."""
+    """A batch of articles for which NNTP commands have been sent to the peer.
+
+    `answered` counts how many of them, from the start of the batch, have received a reply.
+    """
 
     command: Command
     sent_at: float
@@ -34,21 +40,21 @@ class SentRun(TokenRun):
         self.message_ids = [token.message_id for token in self.tokens]
 
     def __len__(self) -> int:
-        """Return the number of unanswered tokens."""
+        """Return the number of articles in this batch that the peer has not answered yet."""
         return len(self.tokens) - self.answered
 
     def unanswered(self, limit: int | None = None) -> list[Token]:
-        """Return the unanswered tokens, up to `limit`."""
+        """Return up to `limit` of this batch's articles that the peer has not replied to yet."""
         return self.tokens[self.answered : None if limit is None else self.answered + limit]
 
 
 def flatten_tokens(runs: Iterable[TokenRun]) -> list[Token]:
-    """Return the tokens of all runs."""
+    """Return the articles of all batches as one list."""
     return list(chain.from_iterable(run.tokens for run in runs))
 
 
 def pop_bytes(queue: deque[TokenRun], limit: int) -> list[TokenRun]:
-    """Pop articles from the head of the queue until their size reaches `limit` bytes, splitting a run if needed."""
+    """Pop articles from the head of the queue until their size reaches `limit` bytes, splitting a batch if needed."""
     popped: list[TokenRun] = []
     while queue and limit > 0:
         run = queue.popleft()
@@ -66,7 +72,7 @@ def pop_bytes(queue: deque[TokenRun], limit: int) -> list[TokenRun]:
 
 
 def remove_missing(runs: Iterable[TokenRun], bodies: Bodies) -> list[Token]:
-    """Remove the tokens whose body is None from `runs`, and return them."""
+    """Remove the articles whose body is None from the batches, and return them."""
     missing: list[Token] = []
     remaining = iter(bodies)
     for run in runs:
@@ -77,5 +83,9 @@ def remove_missing(runs: Iterable[TokenRun], bodies: Bodies) -> list[Token]:
 
 
 def in_order(stages: Iterable[TokenRun]) -> list[Token]:
-    """Return the tokens in the order they were taken. Runs of equal rank must be passed most advanced first."""
+    """Return all articles of these batches, in the order in which they left the peer's queue.
+
+    Parts of a split batch keep the order in which they are given. The caller must therefore list the batches that are
+    closest to completion first.
+    """
     return flatten_tokens(sorted(stages, key=lambda run: run.rank))
