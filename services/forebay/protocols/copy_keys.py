@@ -1,7 +1,8 @@
-"""Records the `CC` and `BCC` keys of an AMQP message, so that a replay of it reaches the same queues.
+"""Records an AMQP message's `CC` and `BCC` routing keys, so that a replay reaches the same queues.
 
-The record is in `Message.headers`, which archives keep and AMQP consumers do not receive. It names the exchange and the
-address too, and has no effect on a message that is published to others.
+The keys are stored in an internal entry of `Message.headers`. Archives keep that entry, and AMQP consumers do not
+receive it. The entry also records the message's exchange and address. It is ignored if the message is later published
+to a different exchange or address.
 """
 
 import json
@@ -16,7 +17,7 @@ MAX_KEY_LENGTH = 255
 
 
 def record_copies(message: pb.Message, keys: Sequence[str]) -> None:
-    """Replace the record of a message's further routing keys."""
+    """Store a message's `CC` and `BCC` routing keys in its internal header, replacing any earlier ones."""
     if keys:
         message.headers[COPIES_HEADER] = json.dumps([message.exchange, message.address, *keys])
     elif COPIES_HEADER in message.headers:
@@ -24,7 +25,10 @@ def record_copies(message: pb.Message, keys: Sequence[str]) -> None:
 
 
 def copies_of(message: pb.Message) -> Sequence[str]:
-    """Return the further routing keys that apply. A header that `record_copies` cannot have written is only text."""
+    """Return the `CC` and `BCC` routing keys recorded in a message.
+
+    A header that is malformed, or was recorded for another exchange or address, yields none.
+    """
     if COPIES_HEADER not in message.headers or not (message.amqp_properties and message.HasField("exchange")):
         return ()
     try:
@@ -36,7 +40,7 @@ def copies_of(message: pb.Message) -> Sequence[str]:
 
 
 def visible_copies(message: pb.Message) -> Sequence[str]:
-    """Like `copies_of`, without the keys from `BCC`, which come last."""
+    """Return the routing keys from a message's `CC` header that apply, without those from `BCC`."""
     keys = copies_of(message)
     try:
         named = json.loads(message.headers["CC"]) if keys and "CC" in message.headers else []

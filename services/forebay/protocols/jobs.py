@@ -1,4 +1,8 @@
-"""How a worker names its jobs to a Store; see `WorkerStart` in store.proto."""
+"""Limits and helper functions for reserving a disconnected consumer's unacknowledged messages.
+
+A Store keeps these messages reserved, so that the consumer (a worker) can finish them after it reconnects. The Store
+and the client library both use this module. `WorkerStart` in store.proto describes the protocol.
+"""
 
 from zlib import crc32
 
@@ -6,16 +10,32 @@ MAX_NAMED_JOBS = 65_535
 WORKER_ID_BYTES = 16
 CHECKED_BYTES = 256
 YIELDED_SHARE = 0.5
-"""The part of its remaining time that a message which would expire during its reservation keeps for other consumers."""
+"""The final fraction of an expiring message's remaining lifetime, during which it is not reserved.
+
+A disconnected consumer's messages stay reserved for it. If a message would expire during the reservation, the
+reservation ends early, so that other consumers can still receive the message. The remaining lifetime is the time from
+the disconnect to the expiry. `MIN_RESERVATION_SECONDS` takes precedence over this fraction.
+"""
 MIN_RESERVATION_SECONDS = 1.5
-"""No message leaves its reservation sooner, so that a worker which reconnects at once keeps all of its jobs."""
+"""The minimum time for which a disconnected consumer's unacknowledged messages stay reserved for it.
+
+A consumer that reconnects immediately therefore keeps all of them.
+"""
 
 
 def yield_time(broken_at: float, expires_at: float) -> float:
-    """Return when a message that would expire during its reservation is first offered to other consumers."""
+    """Return the time at which a disconnected consumer loses its reservation of an expiring message.
+
+    Other consumers can then receive the message. `broken_at` is the time of the disconnect, and `expires_at` is when
+    the message expires.
+    """
     return max(broken_at + MIN_RESERVATION_SECONDS, expires_at - (expires_at - broken_at) * YIELDED_SHARE)
 
 
 def checksum(body: bytes) -> int:
-    """Return the checksum of a message's body. It tells two messages apart if a clock has jumped back."""
+    """Return the CRC-32 of the first `CHECKED_BYTES` bytes of a message body.
+
+    A reconnecting consumer identifies each of its messages by queue position, timestamp and this checksum. The checksum
+    tells two messages apart if they have the same timestamp because a clock was set back.
+    """
     return crc32(body[:CHECKED_BYTES])

@@ -29,9 +29,10 @@ class AddressedDatagram(NamedTuple):
 
 
 def group_into_bursts(batch: Sequence[AddressedDatagram]) -> list[tuple[Hashable, list[bytes]]]:
-    """Group the consecutive datagrams for one address that may share a system call.
+    """Group consecutive datagrams for the same address, to send each group in one system call.
 
-    Unreliable samples may not, because only the cost of sending keeps them from overrunning their receiver.
+    A datagram with unreliable samples always forms a group of its own. Unreliable samples have no flow control, so
+    sending them faster would overrun the receiver.
     """
     bursts: list[tuple[Hashable, list[bytes]]] = []
     may_share = False
@@ -47,7 +48,7 @@ class DatagramDispatcher:
     """Resolves peers to addresses, and records the time of the last send to each."""
 
     def __init__(self, peers: PeerTable, group: Hashable, authenticator: Authenticator | None = None) -> None:
-        """`group` is the multicast address, or None without multicast."""
+        """Create a dispatcher. `group` is the multicast address, or None without multicast."""
         self._peers = peers
         self._group = group
         self._authenticator = authenticator
@@ -55,7 +56,10 @@ class DatagramDispatcher:
     def addressed(
         self, addressed: Iterable[AddressedMessage], now: float, device: Device | None = None
     ) -> list[AddressedDatagram]:
-        """Encode session messages, one per datagram. `device` is their receiver, which need not have a session."""
+        """Encode session messages as datagrams, one for each message, and pair them with their destinations.
+
+        `device` is the receiving device, which need not have a session.
+        """
         found: list[AddressedDatagram] = []
         last, datagram = None, b""
         for message, to, receiver in addressed:
@@ -69,7 +73,7 @@ class DatagramDispatcher:
         return found
 
     def outgoing(self, outgoing: Sequence[OutgoingDatagram], now: float) -> list[AddressedDatagram]:
-        """Address the datagrams of conduits."""
+        """Look up the destination address of each channel's outgoing datagram, and sign it if required."""
         found: list[AddressedDatagram] = []
         for index, datagram, unreliable, repeated in outgoing:
             if index is None:

@@ -44,18 +44,31 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.session.session_manager import SessionManager
 
 STATE_CHANGING = frozenset({Hello, Open, Accept, Close, KeepAlive})
-"""Messages that may give housekeeping immediate work."""
+"""The types of messages that can change a session's state.
+
+After receiving one, the node wakes its periodic housekeeping step, which acts on the change.
+"""
 RESCOUT_INTERVAL = 0.1
-"""Minimum seconds between SCOUTs to senders whose datagrams fail verification."""
+"""Minimum seconds between the discovery messages (SCOUT) sent in reply to wrongly signed datagrams."""
 SESSION_MESSAGES = STATE_CHANGING | {Scout, Ping, Pong}
 SESSIONLESS = frozenset({Scout, Hello, Open, Close, Ping})
-"""Messages that a peer may send without a session, and that therefore do not resume one."""
+"""The message types that a peer may send without having a session.
+
+Receiving one does not show that the peer still has its session, so it does not resume a suspended session.
+"""
 MAX_RUN_BYTES = 64 << 10
-"""Size of the datagrams that may share one acknowledgement. It bounds the delay of that acknowledgement."""
+"""Maximum total bytes of consecutive datagrams that are processed together and acknowledged once.
+
+The limit keeps that acknowledgement from being delayed for too long.
+"""
 
 
 class DatagramReceiver:
-    """Processes incoming datagrams, on any number of threads. It shares no packet buffer with the send path."""
+    """Authenticates, decodes and processes incoming datagrams.
+
+    Unless `gate` is set, several threads may use it at once. It shares no packet buffer with the code that sends
+    datagrams.
+    """
 
     def __init__(
         self,
@@ -67,13 +80,19 @@ class DatagramReceiver:
         wake: Callable[[], None],
         authenticator: Authenticator | None = None,
     ) -> None:
-        """`wake` schedules housekeeping after a session changes. With an `authenticator`, all input is verified."""
+        """Create a receiver. With an `authenticator`, all input is verified.
+
+        `wake` schedules housekeeping after a session changes.
+        """
         self.malformed = 0
         """Datagrams that could not be fully decoded."""
         self.unexpected = 0
         """Conduit messages from addresses without a session."""
         self.gate: Gate | None = None
-        """Set while the node has devices. Only one thread at a time may then call `receive`."""
+        """The access control for devices, which are peers with their own identity and permissions.
+
+        It is None if the node has no devices. If it is set, only one thread may call `receive`.
+        """
         self._number_bits = number_bits
         self._sessions = sessions
         self._transmission = transmission
@@ -101,7 +120,11 @@ class DatagramReceiver:
     def _receive_gated(
         self, gate: Gate, datagrams: Sequence[tuple[bytes, Hashable]], now: float
     ) -> Iterator[list[AddressedDatagram]]:
-        """Admit each sender just before its datagrams are processed, because earlier ones can open a session."""
+        """Authenticate and process datagrams on a node that accepts devices, and yield the replies.
+
+        Datagrams are authenticated as they are processed, and not all in advance. An earlier datagram in the batch may
+        open the session that identifies the sender of a later one.
+        """
         verified = (gate.verify(datagram, source) for datagram, source in datagrams)
         for (source, device), group in groupby(verified, itemgetter(0, 1)):
             authentic: list[tuple[bytes, Hashable]] = []
@@ -131,7 +154,10 @@ class DatagramReceiver:
                 position += count
 
     def receive_part(self, source: Hashable, now: float) -> list[AddressedDatagram]:
-        """Note that more of an incomplete TCP frame has arrived. If it is slow, tell its sender that it is heard."""
+        """Keep a session alive while a large TCP frame is still arriving, and return the datagrams to send.
+
+        If the frame is slow, its sender gets a PONG as a sign of life.
+        """
         peer = self._sessions.peers.by_address(source)
         if peer is None or not peer.hear_part(now):
             return []
@@ -140,7 +166,11 @@ class DatagramReceiver:
     def _verify(
         self, authenticator: Authenticator, datagrams: Sequence[tuple[bytes, Hashable]], now: float
     ) -> tuple[list[tuple[bytes, Hashable]], list[AddressedDatagram]]:
-        """Return the content of the authentic datagrams, and the replies to the others."""
+        """Check the signatures of incoming datagrams, and return two lists.
+
+        The first has the content and source of each valid datagram. The second has the replies to send to the senders
+        of rejected ones.
+        """
         authentic: list[tuple[bytes, Hashable]] = []
         replies: list[AddressedDatagram] = []
         for datagram, source in datagrams:
@@ -166,7 +196,10 @@ class DatagramReceiver:
     def _receive_run(
         self, previous: Data | Fragment, datagrams: Iterator[bytes], source: Hashable, now: float
     ) -> tuple[int, list[AddressedDatagram]]:
-        """Process the leading datagrams that only continue after a message. Return their number, and the replies."""
+        """Process datagrams in bulk for as long as they continue the sequence of the message `previous`.
+
+        Return how many datagrams were processed, and the acknowledgements to send.
+        """
         peer = self._sessions.peers.by_address(source)
         if peer is None or not peer.enter():
             return 0, []
@@ -182,7 +215,7 @@ class DatagramReceiver:
         """Process any datagram. Return the replies, and its last message if it belongs to a session."""
         peer = self._sessions.peers.by_address(source)
         if peer and datagram == peer.keepalive and peer.connected:
-            # All that an idle fleet sends.
+            # This shortcut handles all that an idle fleet sends.
             peer.hear(now)
             return [], None
         # An unknown address may be a peer with long sequence numbers that has moved.
@@ -209,7 +242,11 @@ class DatagramReceiver:
             self._wake()
 
     def _refuse(self, refused: Rejection, source: Hashable, now: float) -> list[AddressedDatagram]:
-        """Scout the sender of a datagram with a bad MAC: it may not know that this node restarted with a new ID."""
+        """Report a datagram that failed authentication, and return a discovery message (SCOUT) if it may help.
+
+        A signature covers the receiver's peer ID. A sender that has no session and a wrong signature may therefore
+        still be using this node's ID from before a restart. The SCOUT tells it the new ID.
+        """
         self._report(refused, source)
         if refused is not WRONG_HASH or now - self._scouted_at < RESCOUT_INTERVAL:
             return []
@@ -251,7 +288,11 @@ class DatagramReceiver:
         return sent
 
     def _handle_unknown(self, messages: Sequence[Message], source: Hashable, now: float) -> list[AddressedDatagram]:
-        """Handle messages from an address without a session. If the sender assumes that it has one, open one."""
+        """Handle messages from an address that has no session, and return the replies.
+
+        Session messages are processed as usual. Any other message shows that the sender believes that it has a session,
+        so this node starts to open one.
+        """
         sent: list[AddressedDatagram] = []
         for message in messages:
             if type(message) in SESSION_MESSAGES:
@@ -300,7 +341,10 @@ class DatagramReceiver:
 
 
 def _following(datagrams: Sequence[tuple[bytes, Hashable]], first: int, source: Hashable) -> Iterator[bytes]:
-    """Yield the consecutive datagrams of one source from index `first`, up to `MAX_RUN_BYTES`."""
+    """Yield datagrams from the index `first` onward, for as long as they come from the address `source`.
+
+    Stop before their total size exceeds `MAX_RUN_BYTES`.
+    """
     size = 0
     for position in range(first, len(datagrams)):
         datagram, other = datagrams[position]
@@ -311,7 +355,10 @@ def _following(datagrams: Sequence[tuple[bytes, Hashable]], first: int, source: 
 
 
 def _run(messages: Sequence[NumberedMessage], position: int) -> Sequence[NumberedMessage]:
-    """Return the consecutive messages from `position` that have the same type, conduit and channel."""
+    """Return the next group of messages that can be processed together, starting at `messages[position]`.
+
+    They have the same type and channel number, and are either all reliable or all unreliable.
+    """
     first, stop = messages[position], position + 1
     kind, conduit, reliable = type(first), first.conduit, first.reliable
     while stop < len(messages):

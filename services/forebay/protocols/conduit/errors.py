@@ -46,7 +46,10 @@ class NotAgreedError(ConduitError):
 
 
 class SampleTooLargeError(ConduitError, ValueError):
-    """A sample exceeds the limit that the message names. No sample of the write was accepted."""
+    """A sample exceeds the limit that the message names.
+
+    No sample of the write was accepted, unless the error arose while the write was waiting for window space.
+    """
 
     def __init__(self, size: int, limit: int, name: str) -> None:
         super().__init__(

@@ -22,7 +22,7 @@ class Listener:
         """Handle a peer connecting, disconnecting or reconnecting."""
 
     def peer_problem(self, problem: PeerProblem, total: int) -> None:
-        """Handle a problem with a peer, of whose kind there have been `total`. Calls are rate-limited."""
+        """Handle a problem with a peer. `total` counts the problems of this kind. Calls are rate-limited."""
 
     def declaration_changed(self, event: DeclarationEvent) -> None:
         """Handle a declaration being made, withdrawn, refused or found to conflict."""
@@ -34,10 +34,13 @@ class Listener:
         """Handle reliable samples that a subscriber had not acknowledged when its session ended."""
 
     def samples_discarded(self, discard: Discard) -> None:
-        """Handle reliable samples that were accepted for a subscriber, but that no subscription took."""
+        """Handle reliable samples that a publisher wrote for a subscriber, but that no subscriber received."""
 
     def spill(self, publisher: int, samples: Sequence[bytes]) -> None:
         """Append samples to a publisher's spill queue."""
 
     def capacity_available(self, publisher: int) -> None:
-        """Handle window space becoming available for a publisher's spilled samples; see `Node.unspill`."""
+        """Called when a publisher with samples in its overflow (spill) queue can send again.
+
+        The listener should pass the queued samples to `Node.unspill`.
+        """

@@ -17,7 +17,10 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.subscribers import Guard
 
 MAX_SAMPLES = 4096
-"""Undelivered samples per writer at which backpressure starts."""
+"""Number of samples that may wait for this node's own subscribers before backpressure starts.
+
+The limit applies to each publisher separately.
+"""
 MAX_BYTES = 1 << 20
 """Undelivered payload bytes per writer at which backpressure starts."""
 POLL_INTERVAL = 0.01
@@ -25,7 +28,7 @@ POLL_INTERVAL = 0.01
 
 
 class _Backlog:
-    """The samples of one writer that local subscribers have not accepted yet."""
+    """A queue of samples from one local publisher or URI that subscribers on this node have yet to accept."""
 
     __slots__ = ("base", "due", "nbytes", "origins", "payloads", "reliable", "rid", "taken", "targets", "waiters")
 
@@ -35,14 +38,17 @@ class _Backlog:
         self.reliable = reliable
         self.payloads: list[bytes] = []
         self.base = 0
-        """Number of samples that have left the backlog."""
+        """Number of samples that have been removed from this backlog so far."""
         self.origins = OriginLog()
         self.nbytes = 0
         self.due = -inf
         self.taken: set[int] = set()
-        """Subscriptions that have already received the first sample."""
+        """The numbers of the local subscriptions that have already accepted the oldest queued sample.
+
+        If that sample is offered again, they are skipped.
+        """
         self.waiters = Waiters()
-        """Woken when the backlog is empty."""
+        """The callbacks to wake when the backlog is empty."""
 
     def remove(self, count: int) -> None:
         self.nbytes -= sum(map(len, self.payloads[:count]))
@@ -52,13 +58,17 @@ class _Backlog:
 
 
 class Loopback:
-    """Delivers each writer's samples in order. A slow subscriber delays only the writers that it subscribes to.
+    """Delivers samples from this node's publishers to this node's subscribers, without the network.
 
-    Handlers run in `housekeep`, so they run on the writing thread but never inside a write.
+    Each publisher has its own ordered queue, so a slow subscriber delays only the publishers that it subscribes to.
+    Subscribers' handlers are called from `housekeep`. They run on the thread that writes, but never during a write.
     """
 
     def __init__(self, own_id: bytes, admits: Callable[[Guard], bool], wake: Callable[[], None]) -> None:
-        """`wake` schedules housekeeping."""
+        """Create the queues from this node's publishers to its own subscribers.
+
+        `wake` asks the node to call `housekeep` soon, which delivers the queued samples.
+        """
         self._own_id = own_id
         self._admits = admits
         self._wake = wake
@@ -66,16 +76,22 @@ class Loopback:
         """Non-empty backlogs, by writer."""
 
     def has_room(self, writer: Hashable) -> bool:
-        """Return whether a writer's backlog is below the limits."""
+        """Return whether more samples from `writer` may be queued for this node's own subscribers.
+
+        `writer` is a publisher, or a URI for samples that are written without one.
+        """
         backlog = self._backlogs.get(writer)
         return backlog is None or (len(backlog.payloads) < MAX_SAMPLES and backlog.nbytes < MAX_BYTES)
 
     def undelivered(self, rid: int) -> int:
         """Return how many samples of a resource local subscribers have not accepted yet."""
-        return sum(len(each.payloads) for each in self._backlogs.values() if rid and each.rid == rid)
+        return sum(len(backlog.payloads) for backlog in self._backlogs.values() if rid and backlog.rid == rid)
 
     def obstacle(self, rid: int) -> Obstacle | None:
-        """Return what to wait for while samples of a resource are undelivered."""
+        """Return an object to wait on until local subscribers accept the queued samples of a resource.
+
+        Return None if no such sample is queued.
+        """
         for backlog in self._backlogs.values() if rid else ():
             if backlog.rid == rid and backlog.payloads:
                 return Obstacle(backlog.waiters)
@@ -92,9 +108,10 @@ class Loopback:
         *,
         reliable: bool,
     ) -> None:
-        """Queue samples. Unreliable samples are dropped if the backlog is full.
+        """Queue samples for the subscribers on this node. Unreliable samples are dropped if the queue is full.
 
-        `rid` is 0 for a write by URI. `targets` is evaluated at delivery time.
+        Each `writer`, which is a publisher or a URI, has its own queue. `rid` is the resource ID, or 0 if the samples
+        were written with only a URI. `targets` is called at delivery time to look up the subscribers.
         """
         if not samples or not (reliable or self.has_room(writer)):
             return
@@ -127,13 +144,16 @@ class Loopback:
                     backlog.waiters.wake()
 
     def flush(self, now: float) -> None:
-        """Like `housekeep`, but also offer the samples that were only just refused."""
+        """Offer all queued samples to the local subscribers now.
+
+        Samples that were just refused are offered again without the usual delay.
+        """
         for backlog in self._backlogs.values():
             backlog.due = -inf
         self.housekeep(now)
 
     def discard_all(self) -> None:
-        """Empty the backlogs, as if all subscribers had left."""
+        """Discard all samples that wait for local subscribers. They are counted as if the subscribers had left."""
         for backlog in self._backlogs.values():
             count = len(backlog.payloads)
             if backlog.reliable and count:
@@ -141,7 +161,7 @@ class Loopback:
             backlog.remove(count)
 
     def due(self) -> float:
-        """Return the time at which `housekeep` next has work."""
+        """Return the time at which queued samples must next be offered to local subscribers."""
         return min((backlog.due for backlog in self._backlogs.values()), default=inf)
 
     def _serve(self, backlog: _Backlog) -> None:

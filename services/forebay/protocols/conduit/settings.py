@@ -29,13 +29,16 @@ class NodeSettings:
 
     session: SessionSettings
     multicast: tuple[ConduitSettings, ...] = (ConduitSettings(), ConduitSettings())
-    """The multicast conduits, by number. They reach all subscribers, with or without a multicast group."""
+    """The settings of the channels that send a sample to all its subscribers, by channel number.
+
+    If the node has no multicast group, these channels send a separate copy to each subscribing peer.
+    """
     unicast: ConduitSettings = field(default_factory=lambda: ConduitSettings(window_bytes=65536))
     """Settings of each peer's unicast conduit."""
     unicast_by_peer: Mapping[bytes, ConduitSettings] = field(default_factory=dict)
-    """Overrides of `unicast`, by peer ID."""
+    """Channel settings for individual peers, by peer ID. For those peers, they replace the default `unicast`."""
     authentication: Authentication | None = None
-    """If set, all datagrams are signed and unauthenticated ones are rejected."""
+    """If set, datagrams are signed and unauthenticated ones are rejected, except those of devices without a key."""
     reassembly_bytes: int = 8 << 20
     """Reassembly memory per peer. No fragmented sample may be larger."""
     reassembly_seconds: float = 10.0
@@ -54,7 +57,7 @@ class NodeSettings:
             raise SettingError("number_bits differs between conduits: use the same value for all conduits of a node")
         if not 1 <= len(self.multicast) <= MAX_CONDUITS:
             raise SettingError(f"multicast has {len(self.multicast)} conduits: must have between 1 and {MAX_CONDUITS}")
-        header, mtu = HEADER_BYTES + self._auth_overhead, min(each.mtu for each in conduits)
+        header, mtu = HEADER_BYTES + self._auth_overhead, min(conduit.mtu for conduit in conduits)
         if mtu <= header:
             raise SettingError(f"mtu is {mtu}: must be greater than {header} bytes")
         if self.reassembly_bytes < self.largest_sample:
@@ -65,13 +68,19 @@ class NodeSettings:
 
     @property
     def max_uri(self) -> int:
-        """Maximum length of a URI that this node declares, such that the declaration fits into a datagram."""
+        """Maximum length of a URI that this node can declare.
+
+        It is the configured limit, lowered if necessary so that a declaration fits into one datagram.
+        """
         smallest = min(conduit.mtu for conduit in (self.unicast, *self.unicast_by_peer.values()))
         return max(1, min(self.declarations.max_uri, smallest - DECLARATION_BYTES - self._auth_overhead))
 
     @property
     def offering(self) -> SessionSettings:
-        """The session settings, completed with the multicast group and the extras that other settings imply."""
+        """The session settings, completed with the multicast group and the extensions that this node supports.
+
+        This is what the node advertises to its peers.
+        """
         extras = self.session.extras
         offered = extras.offered & ~(Extra.AUTHENTICATION | Extra.RESUMPTION)
         if self.authentication:
@@ -97,5 +106,5 @@ class NodeSettings:
 
     @property
     def number_bits(self) -> int:
-        """The sequence number width."""
+        """Number of bits in a sequence number, as configured for the node's unicast channels."""
         return self.unicast.number_bits

@@ -13,7 +13,10 @@ T = TypeVar("T")
 
 
 class Slots(Generic[T]):
-    """Values in numbered slots. The lowest free number is used first, and iteration visits only used slots."""
+    """A container that gives each added value a small integer key, called its slot.
+
+    A new value gets the lowest free key. Iteration skips the free keys.
+    """
 
     def __init__(self) -> None:
         self._used: dict[int, T] = {}
@@ -24,14 +27,14 @@ class Slots(Generic[T]):
         return len(self._used)
 
     def add(self, make: Callable[[int], T]) -> T:
-        """Allocate a slot, and store and return `make(number)`."""
+        """Add a value under the lowest free integer key, and return it. `make` creates the value from that key."""
         with self._lock:
             number = heappop(self._free) if self._free else len(self._used)
             value = self._used[number] = make(number)
             return value
 
     def get(self, number: int) -> T | None:
-        """Return the value in a slot, or None."""
+        """Return the value with the key `number`, or None if that key is free."""
         return self._used.get(number)
 
     def used(self, number: int) -> T:
@@ -39,7 +42,7 @@ class Slots(Generic[T]):
         return self._used[number]
 
     def put(self, number: int, value: T) -> None:
-        """Replace the value in a used slot."""
+        """Replace the value that is stored under the key `number`, which must be in use."""
         self._used[number] = value
 
     def remove(self, number: int) -> T:
@@ -50,5 +53,5 @@ class Slots(Generic[T]):
             return removed
 
     def all(self) -> list[T]:
-        """Return the values of all used slots."""
+        """Return all stored values."""
         return list(self._used.values())

@@ -13,7 +13,10 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.wire.messages import Period
 
 Guard = tuple[tuple[int, int], ...]
-"""Pairs of publisher number and payload size that must fit into the transmit windows."""
+"""The samples that a subscriber's handler will publish, as pairs of publisher number and payload size.
+
+The handler is called only when the transmit windows have space for all of them.
+"""
 
 
 class Delivery(NamedTuple):
@@ -31,34 +34,50 @@ class Handler(Protocol):
     """A subscriber callback."""
 
     def __call__(self, delivery: Delivery) -> int | None:
-        """Return how many leading samples were accepted, or None for all. The rest are offered again later."""
+        """Receive a batch of samples, and return how many of them, from the first, were accepted.
+
+        None means that all were accepted. The remaining samples are offered again later, except that a refused
+        unreliable sample is skipped.
+        """
         ...
 
 
 @runtime_checkable
 class CountsMissed(Protocol):
-    """A handler that accounts for the unreliable samples that it has refused."""
+    """A subscriber's handler that is told how many unreliable samples it has missed by refusing them."""
 
     def record_missed(self, count: int) -> None:
-        """Record refused samples that will not be offered again."""
+        """Count samples that this subscriber has refused, and that will not be offered to it again."""
         ...
 
 
 class BufferedHandler(ABC):
-    """A handler that knows beforehand what it accepts, so that it can get whole batches beside other subscribers."""
+    """A subscriber's handler that can tell in advance how many samples it will accept.
+
+    If all subscribers have such handlers, samples can be passed to them in batches instead of one at a time.
+    """
 
     @property
     def may_overflow(self) -> bool:
-        """Whether it could now lose samples rather than refuse them, so that only the cost of delivering paces them."""
+        """Whether the handler currently drops samples when its buffer is full, instead of refusing them.
+
+        Such a handler does not slow down the sender.
+        """
         return False
 
     @abstractmethod
     def capacity(self, payloads: list[bytes]) -> int:
-        """Return a number of leading samples that the next call is certain to accept, unless it `may_overflow`."""
+        """Return how many of these samples, from the first, the handler is certain to accept in its next call.
+
+        The guarantee does not hold while `may_overflow` is True.
+        """
 
 
 class DurableHandler:
-    """Marks a handler whose samples are stored before they are acknowledged. Publishers are notified."""
+    """Base class that marks a handler as a durable subscription.
+
+    Such a handler stores samples before they are acknowledged. Publishers are told that the subscription is durable.
+    """
 
 
 class Subscription(NamedTuple):
@@ -68,10 +87,13 @@ class Subscription(NamedTuple):
     rid: int
     handler: Handler
     guard: Guard = ()
-    """The handler runs only when all of these writes would fit at the same time."""
+    """The writes that this subscriber's handler will make, as pairs of publisher number and payload size.
+
+    The handler is called only when all of them would fit into the transmit windows.
+    """
     mode: SubscriptionMode = SubscriptionMode.PUSH
     period: Period | None = None
-    """Only for the periodic modes."""
+    """The schedule of a subscription in a periodic mode; otherwise None."""
     history: int = 0
     """Number of recent samples per resource to request on subscribing."""
 
@@ -82,12 +104,12 @@ class Subscription(NamedTuple):
 
     @property
     def has_ended(self) -> bool:
-        """Whether the handler says that it will never accept a sample again, so that nothing waits for it."""
+        """Whether the subscriber's handler has stopped accepting samples for good. Senders do not wait for it then."""
         return getattr(self.handler, "has_ended", False)
 
 
 class Recipients(NamedTuple):
-    """The local subscriptions that match a sample, and its resource."""
+    """The local subscriptions that a sample must be delivered to, with the sample's resource ID and URI."""
 
     subscriptions: Sequence[Subscription]
     rid: int
@@ -99,13 +121,15 @@ class Recipients(NamedTuple):
 def take_or_discard(
     delivery: Delivery, subscriptions: Sequence[Subscription], admits: Callable[[Guard], bool], taken: set[int]
 ) -> tuple[int, int]:
-    """Deliver reliable samples. Return how many leading ones a subscription took, and how many after those none will.
+    """Deliver reliable samples to subscribers, and return the numbers of accepted and discarded samples.
 
-    Any others wait for a subscriber that has refused them. For `taken`, see `deliver`.
+    Samples that were not accepted are discarded if all subscriptions have ended. Otherwise none is discarded, and the
+    caller must offer them again later. `taken` is updated with the subscriptions that already have the first of those
+    samples, so that they do not get it twice.
     """
     count = len(delivery.payloads)
     accepted = deliver(delivery, subscriptions, admits, taken)
-    if accepted < count and all(each.has_ended for each in subscriptions):
+    if accepted < count and all(subscription.has_ended for subscription in subscriptions):
         return accepted, count - accepted
     return accepted, 0
 
@@ -113,10 +137,12 @@ def take_or_discard(
 def deliver(
     delivery: Delivery, subscriptions: Sequence[Subscription], admits: Callable[[Guard], bool], taken: set[int]
 ) -> int:
-    """Deliver samples and return how many leading ones were accepted: by all subscribers that remain, and at least one.
+    """Deliver samples in order to all subscribers, and return how many samples were fully delivered.
 
-    `taken` records who already has the next sample, so that nobody gets it twice because another subscriber refused it.
-    No subscriber gets further ahead than that.
+    A sample is fully delivered when every subscription that has not ended has accepted it, and at least one has.
+    Delivery stops at the first sample that a subscriber refuses. `taken` is updated with the subscriptions that already
+    have that sample, so that they are skipped when it is offered again. A subscriber is therefore never more than one
+    sample ahead of the others.
     """
     if len(subscriptions) == 1 and not subscriptions[0].guard and not taken:
         accepted = subscriptions[0].handler(delivery)
@@ -127,7 +153,7 @@ def deliver(
         count = 1
         if buffers and not taken:
             rest = payloads[position:]
-            count = max(1, min(each.capacity(rest) for each in buffers))
+            count = max(1, min(buffer.capacity(rest) for buffer in buffers))
         part = payloads[position : position + count]
         given = _give(delivery._replace(payloads=part), subscriptions, admits, taken)
         if not given:
@@ -138,7 +164,10 @@ def deliver(
 
 
 def offer(delivery: Delivery, subscriptions: Sequence[Subscription], admits: Callable[[Guard], bool]) -> int:
-    """Offer unreliable samples once to each subscriber, whatever the others do, and return the number of refusals."""
+    """Offer each unreliable sample once to each subscriber, and return the total number of refusals.
+
+    A subscriber that refuses a sample misses it. The other subscribers are not affected.
+    """
     refusals = 0
     for subscription in subscriptions:
         missed, rest = 0, delivery.payloads[:]
@@ -153,21 +182,29 @@ def offer(delivery: Delivery, subscriptions: Sequence[Subscription], admits: Cal
 
 
 def may_overflow(subscriptions: Sequence[Subscription]) -> bool:
-    """Return whether faster deliveries could overrun a subscriber."""
-    return any(isinstance(each.handler, BufferedHandler) and each.handler.may_overflow for each in subscriptions)
+    """Return whether any of these subscribers drops samples, instead of refusing them, when it is full."""
+    return any(isinstance(sub.handler, BufferedHandler) and sub.handler.may_overflow for sub in subscriptions)
 
 
 def _holding_buffers(subscriptions: Sequence[Subscription]) -> list[BufferedHandler]:
-    """Return the handlers if they can all share batches, and otherwise none."""
-    handlers: list[object] = [each.handler for each in subscriptions if not each.guard]
-    buffers = [each for each in handlers if isinstance(each, BufferedHandler)]
+    """Return the handlers of these subscriptions, provided that each is a buffer with backpressure.
+
+    Such a handler can report its free capacity, and makes senders wait rather than overflow. If any handler cannot,
+    return an empty list.
+    """
+    handlers: list[object] = [subscription.handler for subscription in subscriptions if not subscription.guard]
+    buffers = [handler for handler in handlers if isinstance(handler, BufferedHandler)]
     return buffers if len(buffers) == len(subscriptions) and not may_overflow(subscriptions) else []
 
 
 def _give(
     delivery: Delivery, subscriptions: Sequence[Subscription], admits: Callable[[Guard], bool], taken: set[int]
 ) -> int:
-    """Return the most samples that any subscriber took, or 0 if one has refused them."""
+    """Pass a batch of samples to each subscription that is not in `taken`, and add those that accept it.
+
+    Return the largest number of samples that any subscription has accepted. Return 0 if a subscription that has not
+    ended refuses the batch.
+    """
     count = len(delivery.payloads)
     most = 1 if taken else 0
     for subscription in subscriptions:

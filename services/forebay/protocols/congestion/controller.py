@@ -1,9 +1,11 @@
-"""Congestion control and pacing for the path to one peer.
+"""Congestion control and pacing for the network path to one peer.
 
-The structure is that of RFC 9002, section 7: a window with slow start, gradual increase and multiplicative decrease,
-and pacing derived from it. The congestion signal differs, because radio links lose datagrams without being congested.
-After each round trip, the controller works out which part of the window was wasted, either waiting in a queue or lost.
-It shrinks the window, by that part, only if the waste is too large to be random loss.
+As in RFC 9002, section 7, the congestion window has a slow start, a gradual increase and a multiplicative decrease, and
+the pacing rate is derived from the window.
+
+Unlike in the RFC, a lost datagram alone does not signal congestion, because radio links lose datagrams at random. After
+each round trip, the controller estimates the fraction of the window that was waiting in network queues or was lost. If
+that fraction is too large to be random loss, the controller shrinks the window by that fraction.
 """
 
 from dataclasses import dataclass
@@ -19,37 +21,73 @@ SLOWEST_RATE = 4000
 """Bytes per second that a link is assumed to carry until a large datagram has been timed."""
 TIMEOUT_MARGIN = 1.25
 SLOW_LINK_SECONDS = 0.15
-"""A link that takes longer than this for `MIN_DATAGRAMS` is slow. It may be limited to one in flight."""
+"""The threshold in seconds for classifying a link as slow.
+
+A link is slow if transmitting `MIN_DATAGRAMS` datagrams takes longer than this. A slow link may be limited to one
+datagram in flight.
+"""
 
 TOLERATED_WASTE = 0.2
-"""Fraction of the window that may be queued or lost in a round trip."""
+"""The fraction of a round trip's data that may be lost or waiting in network queues.
+
+Above this fraction, the congestion window shrinks.
+"""
 TOLERATED_QUEUE_SECONDS = 0.08
-"""A further limit for long paths, whose buffers may overflow before they hold that fraction."""
+"""The queueing delay in seconds above which the congestion window shrinks.
+
+The relative limit `TOLERATED_WASTE` is not enough on paths with a long round trip, where network buffers may overflow
+before that limit is reached.
+"""
 SPARE_DATAGRAMS = 0.75
-"""Waste that is tolerated in addition. It favors small windows, so that flows converge to equal shares."""
+"""The number of lost or queued datagrams per round trip that is ignored when detecting congestion.
+
+A fixed number is a larger part of a small window. It therefore favors the flows with small windows, which evens out the
+bandwidth of competing flows.
+"""
 JITTER_SECONDS = 0.02
-"""Delay that, without loss, is attributed to scheduling and delayed acknowledgements."""
+"""Extra round-trip delay, in seconds, that does not count as congestion if no datagram was lost.
+
+Process scheduling and delayed acknowledgements can cause this much delay.
+"""
 SLOW_START_RTT_FACTOR = 1.5
 """Multiple of the base RTT above which slow start pauses."""
 GROWTH = 0.17
-"""In the n-th round trip after a decrease, the window grows by this many datagrams times n squared."""
+"""Controls how fast the congestion window grows.
+
+In the n-th round trip after a decrease, it grows by this many datagrams times n².
+"""
 MAX_GROWTH = 0.33
-"""Limit of that growth, as a fraction of the window."""
+"""Maximum growth of the window per round trip, as a fraction of the window."""
 MAX_DECREASE = 0.5
 DRAIN_FACTOR = 0.9
-"""A decrease goes slightly below the capacity, so that the queue empties and every flow sees the base RTT."""
+"""When the congestion window shrinks, it is set to this fraction of the path's estimated capacity.
+
+Staying below the capacity lets the network queue empty, so that the round-trip time without queueing can be measured.
+"""
 
 PACING_GAIN = 1.25
 SLOW_START_PACING_GAIN = 2.0
 BURST_SECONDS = 0.01
-"""Unused sending time that may be made up for at once, because timers fire late."""
+"""The most seconds of unused sending time that a paced sender may make up for with a burst.
+
+This compensates for timers that fire late.
+"""
 
 LOCAL_RTT = 2 * GRANULARITY
-"""Below this round-trip time, timers are too coarse for pacing, and the window alone limits the sender."""
+"""The round-trip time in seconds below which a path counts as local, and sending is not paced.
+
+Timers are too coarse to pace such a path, so only the congestion window limits the sender.
+"""
 LOCAL_MAX_DELAY = 0.05
-"""Smoothed round-trip time from which a path is not local after all: a traffic shaper passes light traffic at once."""
+"""A path counts as local, and is not paced, only while its smoothed RTT is below this many seconds.
+
+This limit applies even if the path's minimum RTT is very short.
+"""
 LOCAL_MIN_DATAGRAMS = 32
-"""Minimum window of such a path, whose delays come from scheduling rather than from queues."""
+"""Minimum congestion window, in datagrams, on a network path with a very short round trip.
+
+Delays on such a path come from process scheduling, and do not indicate congestion.
+"""
 
 
 @dataclass(slots=True)
@@ -74,23 +112,30 @@ class _Round:
     lost: int = 0
     min_rtt: float = inf
     min_forward_rtt: float = inf
-    """Without the time by which acknowledgements were delayed."""
+    """The lowest RTT measured in this round trip, after subtracting the acknowledgement's delay."""
 
 
 class CongestionController:
     """Decides when the next datagram may be sent to one peer. A `LossDetector` reports what became of each."""
 
     def __init__(self, datagram_bytes: int = 1200, max_ack_delay: float = 0.025) -> None:
-        """`datagram_bytes` is the size of a full datagram; the peer delays acknowledgements by `max_ack_delay`."""
+        """Create a controller for datagrams of `datagram_bytes`.
+
+        The peer may delay acknowledgements by `max_ack_delay`.
+        """
         self.rtt = RttEstimator(max_ack_delay)
         self.in_flight = 0
         """Bytes that were sent and are neither acknowledged nor lost."""
         self._datagram = datagram_bytes
         self._serial = 0
         self._byte_time = 1 / SLOWEST_RATE
-        """Seconds per byte in flight that the latest large datagram took beyond the minimum round trip."""
+        """The estimated time in seconds that the link needs to transmit one byte.
+
+        It is measured on the latest large datagram: its RTT minus the minimum RTT, divided by the bytes that were in
+        flight when it was sent.
+        """
         self._timed = False
-        """Whether that has been measured."""
+        """Whether the link's speed has been measured yet, which takes an RTT sample from a large datagram."""
         self.restart()
 
     def reset(self) -> None:
@@ -102,7 +147,7 @@ class CongestionController:
     def restart(self) -> None:
         """Return to slow start, as is necessary after an outage."""
         self.window = INITIAL_DATAGRAMS * self._datagram
-        """Limit of `in_flight`."""
+        """The congestion window: the maximum bytes in flight."""
         self.bandwidth = 0.0
         """Bytes per second that were delivered in the last round trip."""
         self._slow_start = True
@@ -114,15 +159,24 @@ class CongestionController:
         """The round-trip time without queueing."""
         self._latest_forward_rtt = 0.0
         self._congested_rtt = inf
-        """The round-trip time at the last decrease, if the window has not grown since."""
+        """The RTT at the time that the congestion window last shrank.
+
+        It is reset to infinity after a round trip without congestion.
+        """
         self._ineffective = 0
         self._rounds = 0
-        """Round trips since the last decrease in which the window was used."""
+        """The number of round trips since the congestion window last shrank.
+
+        Only round trips in which the window was more than half full are counted.
+        """
         self._recovery = self._serial
-        """Transmissions up to this one predate the last decrease, and cause no other."""
+        """Serial number of the last datagram that was sent before the congestion window last shrank.
+
+        Datagrams up to that one cause no further decrease.
+        """
         self._round = _Round(self._serial, -inf)
         self._limited_at = -inf
-        """When the window was last more than half full."""
+        """The last time at which the bytes in flight filled more than half of the congestion window."""
 
     # Sending.
 
@@ -145,16 +199,19 @@ class CongestionController:
         return self._release_at if self.in_flight < self.window else inf
 
     def transit_time(self, size: int) -> float:
-        """Return how long the acknowledgement of `size` bytes may take. Light traffic does not show that."""
+        """Return how long it may take until `size` bytes are acknowledged, including their transmission time."""
         return self.rtt.minimum + TIMEOUT_MARGIN * size * self._byte_time if self.rtt.measured else 0.0
 
     @property
     def is_slow(self) -> bool:
-        """Whether a few datagrams occupy the link for long, or may, because it has not been measured."""
+        """Whether the link needs more than `SLOW_LINK_SECONDS` to transmit `MIN_DATAGRAMS` datagrams.
+
+        A link whose speed has not been measured yet is assumed to be slow.
+        """
         return MIN_DATAGRAMS * self._datagram * self._byte_time > SLOW_LINK_SECONDS
 
     def sent_unreliable(self, size: int, now: float) -> None:
-        """Charge a datagram that will not be acknowledged to pacing."""
+        """Count an unreliable datagram against the pacing rate, but not against the congestion window."""
         if self._rate != inf:
             self._release_at = max(self._release_at, now - BURST_SECONDS) + size / self._rate
 
@@ -171,11 +228,14 @@ class CongestionController:
         return Transmission(size, now, self._serial, self.in_flight)
 
     def discarded(self, size: int) -> None:
-        """Remove bytes from the flight that say nothing about the path."""
+        """Stop counting bytes as in flight, without treating them as delivered or lost.
+
+        This is for bytes whose fate says nothing about the network path.
+        """
         self.in_flight -= size
 
     def lost(self, transmission: Transmission) -> None:
-        """Remove a lost datagram from the flight."""
+        """Stop counting a datagram as in flight, and record it as lost."""
         self.in_flight -= transmission.size
         if transmission.serial > self._recovery:
             self._round.lost += transmission.size
@@ -186,7 +246,10 @@ class CongestionController:
                 self._recover()
 
     def measured(self, sample: float, ack_delay: float, timed: Transmission) -> None:
-        """Add a sample of the round-trip time."""
+        """Update the estimates of the RTT and of the link's speed from one RTT measurement, `sample`.
+
+        `timed` is the datagram that was measured, and `ack_delay` is the time by which its acknowledgement was delayed.
+        """
         self.rtt.update(sample, ack_delay)
         if 4 * timed.size >= self._datagram:
             self._byte_time = min((sample - self.rtt.minimum) / timed.flight, 1 / SLOWEST_RATE)
@@ -197,7 +260,10 @@ class CongestionController:
         current.min_forward_rtt = min(current.min_forward_rtt, forward)
 
     def acknowledged(self, size: int, newest: Transmission, now: float) -> None:
-        """Remove delivered bytes from the flight, of which `newest` was sent last, and adjust the window and rate."""
+        """Record that `size` bytes were acknowledged, and adjust the congestion window and the pacing rate.
+
+        `newest` is the most recently sent of the acknowledged datagrams.
+        """
         self.in_flight -= size
         if newest.serial <= self._recovery:
             return
@@ -232,7 +298,7 @@ class CongestionController:
 
     @property
     def _queue_builds(self) -> bool:
-        """Whether slow start must pause, rather than double the window again before the round trip is evaluated."""
+        """Whether a queue is building on the path, so that slow start must not double the window again yet."""
         return self._latest_forward_rtt > SLOW_START_RTT_FACTOR * self._base_rtt + JITTER_SECONDS
 
     def _end_round(self, ended: _Round) -> None:

@@ -11,11 +11,21 @@ from forebay.protocols.congestion.controller import TIMEOUT_MARGIN, CongestionCo
 MAX_PROBE_SECONDS = 2.0
 """Limit of the timeout's backoff, so that the end of an outage is noticed soon."""
 MAX_DOUBT_SECONDS = 1.0
-"""Longest wait for further acknowledgements that would show a probe to have been needless."""
+"""The maximum time in seconds to wait for more acknowledgements after a timeout retransmission.
+
+If the earlier datagrams are acknowledged within that time, the link was only slow, and they are not declared lost.
+"""
 UNDERESTIMATE = 2.0
-"""Multiple of the smoothed round trip from which even a retransmission is a sample."""
+"""A round trip longer than this multiple of the smoothed RTT shows that the estimate is too low.
+
+Such a round trip updates the estimate even if its datagram was retransmitted.
+"""
 OUTAGE_PROBES = 3
-"""Consecutive timeouts after which the bandwidth estimate is discarded."""
+"""The number of consecutive retransmission timeouts that indicates an outage of the path.
+
+If there has also been no progress for `MAX_PROBE_SECONDS`, the congestion controller discards its bandwidth estimate
+and returns to slow start.
+"""
 
 Key = TypeVar("Key", bound=Hashable)
 
@@ -29,19 +39,37 @@ class LossDetector(Generic[Key]):
     def __init__(self, path: CongestionController) -> None:
         self.path = path
         self._flight: OrderedDict[Key, Transmission] = OrderedDict()
-        """In the order of sending."""
+        """The unacknowledged transmissions by key, in the order of sending."""
         self._lost: dict[Key, None] = {}
         """Keys that await retransmission."""
         self._repeated: set[Key] = set()
-        """Keys that were lost or retransmitted. Their acknowledgement may be for any transmission."""
+        """The keys of the datagrams that were declared lost or retransmitted.
+
+        An acknowledgement of such a key does not show which transmission of the datagram arrived.
+        """
         self._probed: dict[Key, Transmission] = {}
-        """For each key that was repeated on silence alone, the earlier transmission that may still be on its way."""
+        """The earlier transmission of each datagram that was resent only because a timer expired.
+
+        Nothing has shown that this transmission was lost, so it may still arrive.
+        """
         self._doubted = 0
-        """Serial number of a probe that may have arrived. If silence follows, it did, and earlier ones are lost."""
+        """The serial number of a timeout retransmission whose acknowledgement was ambiguous, or 0 if none.
+
+        The acknowledgement may be for the original datagram or for the retransmission. If no further acknowledgements
+        follow, the retransmission is assumed to have arrived, and the unacknowledged datagrams sent before it are
+        declared lost.
+        """
         self._min_timeout = 0.0
-        """How long a probed datagram may have taken. It applies until the round trip can be measured again."""
+        """A temporary lower bound on the retransmission timeout, in seconds.
+
+        It is set when a datagram is acknowledged only after a timeout, because the link may be slower than estimated.
+        It is reset when the RTT is measured again.
+        """
         self._overtaken = 0
-        """Serial number of the latest transmission that is known to have arrived."""
+        """Serial number of the most recently sent datagram that is known to have arrived.
+
+        Unacknowledged datagrams with lower numbers have been overtaken, and may be lost.
+        """
         self._probes = 0
         self._timer_from = 0.0
         self._progress_at = 0.0
@@ -99,14 +127,18 @@ class LossDetector(Generic[Key]):
         return True
 
     def _measure_repeat(self, repeat: Transmission, now: float, ack_delay: float) -> None:
-        """Use a retransmission to correct an estimate that is far too low. Whichever copy arrived took this long."""
+        """Raise the RTT estimate if the acknowledgement of a retransmission shows that it is far too low.
+
+        It is unknown whether the original or the retransmission was acknowledged. In both cases, the round trip took at
+        least the time since the retransmission was sent.
+        """
         if now - repeat.sent_at - ack_delay > UNDERESTIMATE * self.path.rtt.smoothed:
             self.path.measured(now - repeat.sent_at, ack_delay, repeat)
 
     def _delivered(
         self, size: int, original: Transmission | None, repeat: Transmission | None, now: float, ack_delay: float
     ) -> None:
-        """Draw conclusions from the newest first transmission and the newest retransmission in an acknowledgement."""
+        """Update the RTT, the loss state and the congestion controller from an acknowledgement."""
         path = self.path
         if original:
             self._overtaken = max(self._overtaken, original.serial)
@@ -122,7 +154,11 @@ class LossDetector(Generic[Key]):
             path.discarded(size)
 
     def split(self, parts: Mapping[Key, Sequence[Key]]) -> None:
-        """Divide datagrams that were never repeated into equal parts, which are then retransmitted separately."""
+        """Track each given datagram in flight as several equal parts, which can be retransmitted separately.
+
+        `parts` maps the key of each such datagram to the keys of its parts. These datagrams must not have been
+        retransmitted.
+        """
         before, self._flight = self._flight, OrderedDict()
         for key, whole in before.items():
             *leading, last = parts.get(key, [key])
@@ -133,7 +169,10 @@ class LossDetector(Generic[Key]):
             self._flight[last] = whole
 
     def declare_lost(self, keys: Iterable[Key], now: float) -> None:
-        """Process a negative acknowledgement, ignoring transmissions too recent for the peer to have missed."""
+        """Mark datagrams as lost, because the peer has reported them missing.
+
+        A datagram is skipped if it was sent so recently that it may still be on its way.
+        """
         rtt = self.path.rtt
         for key in keys:
             if transmission := self._flight.get(key):
@@ -151,7 +190,10 @@ class LossDetector(Generic[Key]):
         self._repeated.add(key)
 
     def next_lost(self, now: float) -> Key | None:
-        """Return a key to retransmit now and report to `sent`, or None. Call it before sending new data."""
+        """Return the key of a datagram to retransmit now, or None.
+
+        Call this before sending new data, and record the retransmission with `sent`.
+        """
         if self._doubted and now >= self._probe_at:
             self._overtaken, self._doubted = max(self._overtaken, self._doubted), 0
         while now >= self._loss_at:

@@ -3,7 +3,7 @@
 from math import inf
 
 INITIAL_RTT = 1 / 3
-"""Assumed until the first sample. It results in an initial timeout of one second."""
+"""The round-trip time that is assumed until the first measurement. It gives an initial timeout of one second."""
 GRANULARITY = 0.001
 """Resolution of the callers' timers."""
 REORDERING_FACTOR = 9 / 8
@@ -16,17 +16,20 @@ class RttEstimator:
     """The round-trip time to one peer, in seconds."""
 
     def __init__(self, max_ack_delay: float = 0.0) -> None:
-        """`max_ack_delay` is how long the peer may hold back an acknowledgement."""
+        """Create an estimator. `max_ack_delay` is how long the peer may hold back an acknowledgement."""
         self.max_ack_delay = max_ack_delay
         self.measured = False
-        """Whether there has been a sample."""
+        """Whether the round-trip time has been measured at least once."""
         self.latest = INITIAL_RTT
         self.smoothed = INITIAL_RTT
         self.variation = INITIAL_RTT / 2
         self.minimum = inf
 
     def update(self, sample: float, ack_delay: float = 0.0) -> None:
-        """Add a sample, of which the peer reports to have spent `ack_delay` holding back the acknowledgement."""
+        """Update the estimate with a measured round-trip time, `sample`.
+
+        `ack_delay` is how long the peer says that it waited before it sent the acknowledgement.
+        """
         self.latest = sample
         self.minimum = min(self.minimum, sample)
         if not self.measured:
@@ -51,19 +54,23 @@ class RttEstimator:
 
 
 class QueueingDelay:
-    """The time that incoming messages spend in queues, derived from the peer's timestamps.
+    """Estimates how long incoming messages wait in network queues, from the timestamps of their sender.
 
-    Acknowledgements wait in those queues too, which sending less would not change. The clocks need not agree.
+    The peer's acknowledgements wait in the same queues. That part of the RTT is caused by incoming traffic, so sending
+    less would not reduce it. The clocks of the two hosts do not have to be synchronized.
     """
 
     def __init__(self) -> None:
         self.seconds = 0.0
-        """The delay of the latest message."""
+        """The estimated seconds that the latest incoming message waited in network queues."""
         self._offset = inf
         self._updated = 0.0
 
     def update(self, sent: float, now: float) -> None:
-        """Add a message that left at `sent` on the peer's monotonic clock."""
+        """Update the queueing delay from a message that has just arrived.
+
+        `sent` is its send time on the peer's monotonic clock, and `now` is its arrival time on the local clock.
+        """
         self._offset = min(now - sent, self._offset + CLOCK_DRIFT * (now - self._updated))
         self._updated = now
         self.seconds = now - sent - self._offset

@@ -6,11 +6,14 @@ from functools import lru_cache
 from forebay.protocols.router.errors import BadNameError
 
 MAX_NAME_LENGTH = 255
-"""Applies to threads, groups and processes."""
+"""Maximum length of the name of a thread, group or process."""
 MAX_DOMAIN_LENGTH = 63
 MAX_ADDRESS_LENGTH = MAX_NAME_LENGTH + 1 + MAX_DOMAIN_LENGTH
 RESERVED = "skal"
-"""Case-insensitive prefix of the router's own names."""
+"""The name prefix that is reserved for the router.
+
+Programs may not choose names that begin with it, in any letter case.
+"""
 DEFAULT_DOMAIN = "local"
 
 _NAME = re.compile(r"[A-Za-z0-9_][A-Za-z0-9_.:/+-]*")

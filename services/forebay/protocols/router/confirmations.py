@@ -1,4 +1,4 @@
-"""The callbacks of a sender that waits for the outcome of individual messages."""
+"""Keeps the callbacks that tell a sender whether each of its messages has succeeded or failed."""
 
 from collections.abc import Callable
 from typing import TypeAlias
@@ -6,11 +6,11 @@ from typing import TypeAlias
 from forebay.protocols.router.events import Failure
 
 Settle: TypeAlias = Callable[[Failure | None], None]
-"""Called once with the outcome of a message: None for success."""
+"""A callback, called once with the outcome of a sent message: its failure, or None for success."""
 
 
 class Confirmations:
-    """The messages of one outbox whose outcome is awaited, by sequence number."""
+    """The callbacks that wait for the outcome of the messages sent to one recipient, by sequence number."""
 
     __slots__ = ("_oldest", "_on_handled", "_on_received", "_since")
 
@@ -24,23 +24,36 @@ class Confirmations:
         return len(self._on_received) + len(self._on_handled)
 
     def add(self, sequence: int, settle: Settle, *, handled: bool) -> None:
-        """Await the handling of a message, or only its reception. Sequence numbers must increase."""
+        """Register the callback `settle` to be called with the outcome of the message numbered `sequence`.
+
+        With `handled`, success means that the recipient has handled the message, and otherwise that it has arrived.
+        Each call must use a higher sequence number than the previous call.
+        """
         (self._on_handled if handled else self._on_received)[sequence] = settle
 
     def received(self, first: int, end: int) -> None:
-        """Complete the messages of a range that await only their reception."""
+        """Report to the waiting callbacks that the messages from `first` up to `end` have arrived.
+
+        Callbacks that wait until a message has been handled are not called yet.
+        """
         for settle in _pop(self._on_received, first, end):
             settle(None)
 
     def settle(self, first: int, end: int, failure: Failure | None) -> int:
-        """Complete all awaited messages of a range, and return their number."""
+        """Call the callbacks of the messages with sequence numbers from `first` up to `end`.
+
+        Each callback gets `failure`, which is None for success. Returns the number of callbacks.
+        """
         found = _pop(self._on_received, first, end) + _pop(self._on_handled, first, end)
         for settle in found:
             settle(failure)
         return len(found)
 
     def overdue(self, now: float, timeout: float) -> int | None:
-        """Return the oldest awaited sequence number each time that it has been the oldest for `timeout` seconds."""
+        """Return the sequence number of the oldest unconfirmed message if it is overdue, or else None.
+
+        A message is overdue once it has been the oldest for `timeout` seconds. It is then returned once per `timeout`.
+        """
         oldest = min((next(iter(table)) for table in (self._on_received, self._on_handled) if table), default=0)
         if oldest == self._oldest and now - self._since < timeout:
             return None

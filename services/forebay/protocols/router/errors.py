@@ -6,7 +6,7 @@ from forebay.runtime.errors import ForebayError
 
 
 class CoreError(ForebayError):
-    """Base of the errors of this package."""
+    """Base of the errors of this module, except `NotARequestError`."""
 
 
 class BadNameError(CoreError):

@@ -8,7 +8,7 @@ from forebay.protocols.router.skal import OUTCOME_UNKNOWN
 
 
 class Failure(NamedTuple):
-    """The reason that a message has no positive receipt."""
+    """The reason why a sent message failed: a code such as `skal-drop-no-recipient`, and a description."""
 
     notice: str
     extra: str
@@ -20,9 +20,9 @@ class Dropped:
     """A message that this thread sent was dropped. It was not handled and never will be, so it can be sent again."""
 
     name: str
-    """The drop notice, such as skal-drop-no-recipient."""
+    """A code for the reason of the drop, such as `skal-drop-no-recipient`."""
     original_marker: Marker
-    """The marker that `Thread.send` returned for the message."""
+    """The ID of the dropped message, as `Thread.send` returned it."""
     recipient: str
     """The intended recipient, as `name@domain`."""
     extra: str
@@ -34,9 +34,9 @@ class OutcomeUnknown:
     """A message that this thread sent may or may not have been handled. Sending it again can duplicate it."""
 
     original_marker: Marker
-    """The marker that `Thread.send` returned for the message."""
+    """The ID of the message in question, as `Thread.send` returned it."""
     recipient: str
-    """The intended recipient, as `name@domain`."""
+    """The address to which the message was sent, as `name@domain`."""
     extra: str
     """Human-readable location and cause of the failure."""
     name: str = OUTCOME_UNKNOWN

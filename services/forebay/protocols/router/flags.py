@@ -10,13 +10,13 @@ class Flag(IntFlag):
 
     NONE = 0
     OUT_OF_ORDER_OK = pb.FLAG_OUT_OF_ORDER_OK
-    """The message may be delivered out of order."""
+    """The recipient may get this message before earlier messages from the same sender."""
     DROP_OK = pb.FLAG_DROP_OK
-    """The message is sent once and never retransmitted."""
+    """The message may be lost: it is sent once, and never retransmitted."""
     NOTIFY_DROP = pb.FLAG_NOTIFY_DROP
     """The sender receives a `Dropped` event if the message is dropped."""
     URGENT = pb.FLAG_URGENT
-    """The recipient handles the message before non-urgent ones."""
+    """The message goes ahead of the non-urgent messages in the recipient's queue."""
     MULTICAST = pb.FLAG_MULTICAST
     """The message is addressed to a group. Set by `Thread.multicast`."""
     REQUEST = pb.FLAG_REQUEST
@@ -24,7 +24,10 @@ class Flag(IntFlag):
     REPLY = pb.FLAG_REPLY
     """The message is a reply. Set by `Thread.reply`."""
     CONFIRM = pb.FLAG_CONFIRM
-    """The sender awaits a receipt when the message has been handled. Set by `Thread.send_confirmed`."""
+    """The sender waits for a confirmation that the recipient has handled the message.
+
+    Set by `Thread.send_confirmed`.
+    """
 
 
 # Plain ints for the per-message path, where IntFlag's operators (half a microsecond each) are too slow.

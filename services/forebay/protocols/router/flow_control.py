@@ -15,15 +15,19 @@ class FlowSettings:
     """Flow control timers, in seconds."""
 
     repeat: float = 0.05
-    """Delay before a paused sender first repeats ntf-xon and probes its recipients. The delay then doubles."""
+    """Delay before a paused sender first asks its full recipients again whether they have room. It then doubles."""
     max_probe_interval: float = 1.0
-    """Maximum delay between repeats."""
+    """Maximum seconds between two checks in which a paused sender asks its full recipients if they have room."""
     block_limit: float = 30.0
-    """Time for which a full recipient may finish no message before its sender raises an alarm and sends one more."""
-    handler_limit: float = field(default=DEFAULT_HANDLER_LIMIT, kw_only=True)
-    """Time for one message after which a handler counts as stuck, so that it stops pausing its senders.
+    """Seconds after which a full recipient that has not finished any message counts as stalled.
 
-    Above the default, it also marks the handlers of the process as slow, so that they do not count as stalled.
+    Its paused sender then raises an alarm, and may send one more message.
+    """
+    handler_limit: float = field(default=DEFAULT_HANDLER_LIMIT, kw_only=True)
+    """Seconds that a handler may spend on one message before it counts as stuck.
+
+    The senders that its full queue has paused are then allowed to resume. A value above the default also declares that
+    this process's handlers are slow by design, so that senders do not report them as stalled.
     """
 
     if TYPE_CHECKING:

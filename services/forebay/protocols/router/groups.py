@@ -21,7 +21,7 @@ def compiled(pattern: str) -> re.Pattern[str]:
 
 
 class GroupMembership:
-    """A two-way index of groups and their members."""
+    """Records which members belong to which groups, with lookup by group and by member."""
 
     def __init__(self) -> None:
         self._members: dict[str, set[str]] = {}
@@ -67,11 +67,15 @@ class GroupMembership:
 
 
 class GroupFilters:
-    """The group filters of one process. A thread receives a message if any of its filters matches."""
+    """The group memberships of one process's endpoints, with their patterns for message names.
+
+    An endpoint can have several patterns for one group. It receives a message to that group if any of them matches the
+    message's name.
+    """
 
     def __init__(self) -> None:
         self._filters: dict[str, dict[str, dict[str, re.Pattern[str]]]] = {}
-        """By group, then thread, then pattern."""
+        """The compiled message name filters, by group name, then by Router thread name, then by pattern text."""
 
     def join(self, group: str, thread: str, pattern: str) -> bool:
         """Add a filter, and return whether the thread is new to the group.

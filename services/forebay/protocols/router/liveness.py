@@ -1,7 +1,8 @@
-"""Heartbeat timing between a process and its router.
+"""Heartbeat timing between a client process and its router.
 
-gRPC shows nothing of a message until all of it has arrived, and heartbeats queue behind it. The size of a large message
-is therefore announced first, and the receiver allows time for its transfer.
+gRPC delivers a message only when all of it has arrived, and heartbeats wait behind it. A connection can therefore look
+dead while it transfers a large message. To prevent that, the sender first announces the size of a large message, and
+the receiver extends its timeout accordingly.
 """
 
 from typing import NamedTuple
@@ -10,21 +11,24 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.message import MAX_MESSAGE_BYTES
 
 DEFAULT_MISSED_HEARTBEATS = 3
-"""Applies to routers that do not state a number."""
+"""Default number of missed heartbeats after which the connection to a router counts as dead.
+
+It applies if the router announces no number of its own.
+"""
 MIN_BYTES_PER_SECOND = 16_000
-"""The slowest connection that is sure to count as alive during a transfer."""
+"""The lowest transfer rate at which a connection is sure to count as alive during a large message."""
 
 
 class HeartbeatTerms(NamedTuple):
-    """The heartbeat settings of one attachment."""
+    """The heartbeat settings of the connection between a client process and its router."""
 
     interval: float
-    """Seconds."""
+    """Seconds between heartbeats."""
     missed: int
 
     @classmethod
     def of(cls, welcome: pb.Welcome) -> "HeartbeatTerms":
-        """Return the terms that a router has stated."""
+        """Return the heartbeat settings that a router has announced in its `Welcome` message."""
         return cls(welcome.heartbeat_ms / 1000, welcome.missed_heartbeats or DEFAULT_MISSED_HEARTBEATS)
 
     @property
@@ -34,10 +38,14 @@ class HeartbeatTerms(NamedTuple):
 
     @property
     def unannounced_bytes(self) -> int:
-        """Size of the largest message that arrives in time without an announcement."""
+        """Size in bytes of the largest message that is sure to arrive within the heartbeat timeout.
+
+        The size of a larger message must be announced first. Otherwise the receiver could mistake a slow transfer for a
+        dead connection.
+        """
         return int((self.timeout - self.interval) * MIN_BYTES_PER_SECOND)
 
 
 def transfer_seconds(announced: int) -> float:
-    """Return the time to allow for a message of the announced size."""
+    """Return the seconds to add to the heartbeat timeout while `announced` bytes are being received."""
     return min(announced, MAX_MESSAGE_BYTES) / MIN_BYTES_PER_SECOND

@@ -16,12 +16,15 @@ FieldValue: TypeAlias = int | float | str | bytes | bool
 Fields: TypeAlias = Mapping[str, FieldValue]
 
 ENVELOPE_BYTES = 2048
-"""Upper bound on the addresses and numbers that accompany a message."""
+"""Upper bound in bytes on the metadata that is sent with a message, such as addresses and sequence numbers."""
 MAX_MESSAGE_BYTES = (16 << 20) - 8192
-"""Maximum encoded size of a message. The rest of gRPC's 16 MiB is for the envelopes of its parcel."""
+"""Maximum encoded size of a message. The rest of gRPC's 16 MiB limit is left for its addresses and headers."""
 
 _MESSAGE_FLAGS = ~(RETRANSMITTED | PROMPT_RECEIPT | MAY_DECLINE)
-"""Masks the flags that concern only the transfer of a parcel."""
+"""A bit mask that selects the flags which a recipient sees on a message.
+
+It removes the flags that describe a single transmission, such as `RETRANSMITTED`.
+"""
 _MAX_UINT32 = 2**32 - 1
 _MIN_INT, _MAX_INT = -(2**63), 2**63 - 1
 _NAME, _BODY, _CORRELATION, _MESSAGES = 1, 2, 4, 1
@@ -35,16 +38,16 @@ class Marker(NamedTuple):
     sender: str
     """The sending thread, as `name@domain`."""
     incarnation: int
-    """ID that the sender chose for its stream of messages to this recipient."""
+    """The ID of the message stream from this sender to one recipient. The sender chooses it."""
     sequence: int
-    """Sequence number within that stream."""
+    """The message's sequence number within the message stream that `incarnation` identifies."""
 
     def __str__(self) -> str:
         return f"{self.sender}#{self.incarnation:x}.{self.sequence}"
 
 
 class Header(NamedTuple):
-    """The fields that all messages of a parcel share."""
+    """The metadata that all messages of one batch have in common, such as their sender and recipient."""
 
     sender: str
     recipient: str
@@ -54,7 +57,10 @@ class Header(NamedTuple):
     deadline: float = 0.0
     """Monotonic time at which the sender of a request stops waiting for the reply; 0 for never."""
     is_in_doubt: bool = False
-    """Whether an earlier `Subscribe` stream of the recipient's name may have received the messages."""
+    """Whether these messages may be redeliveries.
+
+    An earlier `Subscribe` stream that used the same endpoint name may already have received them.
+    """
 
 
 class Message:
@@ -71,7 +77,7 @@ class Message:
         fields: Fields | pb.Message | None = None,
         correlation: int = 0,
     ) -> None:
-        """`fields` may be the protobuf message that holds them; they are converted on first access."""
+        """Create a message. `fields` may be the protobuf message that holds them, converted on first access."""
         self.head = head
         self.sequence = sequence
         self.name = name
@@ -94,7 +100,7 @@ class Message:
 
     @property
     def ttl(self) -> int:
-        """Number of further routers that the message could have passed."""
+        """The remaining hop limit: how many more routers the message was allowed to pass when it arrived."""
         return self.head.ttl
 
     @property
@@ -132,7 +138,10 @@ def _read_value(value: Any) -> FieldValue:
 
 
 def check_fields(fields: Fields) -> dict[str, FieldValue]:
-    """Return a copy of the fields. Raises `FieldTypeError` for an unsupported value."""
+    """Validate a message's named values, and return a copy of them.
+
+    Raises `FieldTypeError` for an unsupported value.
+    """
     for name, value in fields.items():
         fits = _MIN_INT <= value <= _MAX_INT if isinstance(value, int) else isinstance(value, float | str | bytes)
         if not fits:
@@ -152,7 +161,7 @@ def check_size(name: str, body: bytes, fields: Fields | None, correlation: int =
 
 
 def check_header(ttl: int, flags: int) -> None:
-    """Raise `ValueError` unless a parcel can hold both values."""
+    """Raise `ValueError` unless the hop limit and the flags fit into their protobuf fields."""
     for field, value in (("ttl", ttl), ("flags", flags)):
         if not (isinstance(value, int) and 0 <= value <= _MAX_UINT32):
             raise ValueError(f"{field} is {value!r}: use an integer from 0 to {_MAX_UINT32}")
@@ -173,9 +182,10 @@ def _put_value(field: pb.Value, value: FieldValue) -> None:
 
 @lru_cache(maxsize=16_384)
 def plain_prefix(name: str, length: int, trailing: int = 0) -> bytes:
-    """Return the bytes that precede the body in the `Messages` encoding of a message without fields.
+    """Return the protobuf bytes that precede a message's body when the message is encoded in a batch.
 
-    `length` is the size of the body, and `trailing` the size of what follows it.
+    This is for messages without typed fields. `length` is the size of the body in bytes, and `trailing` is the size of
+    the message's encoded data after the body.
     """
     text = name.encode()
     head = field_header(_NAME, len(text)) + text + field_header(_BODY, length)
@@ -184,11 +194,18 @@ def plain_prefix(name: str, length: int, trailing: int = 0) -> bytes:
 
 _CORRELATION_STARTS = [_CORRELATION_TAG + bytes([0x80 | low]) for low in range(0x80)]
 _shared_varint = lru_cache(maxsize=1024)(varint)
-"""Correlation numbers are long, and consecutive ones share all bytes but the first."""
+"""A version of `varint` with a cache, used to encode the upper bits of correlation numbers.
+
+Consecutive numbers differ mostly in their first byte, so the encoding of the rest can be reused.
+"""
 
 
 def encode_correlated(name: str, body: bytes, correlation: int) -> tuple[bytes, bytes, bytes]:
-    """Return the parts of the `Messages` encoding of a request or reply without fields."""
+    """Encode a request or reply as a protobuf `Messages` value.
+
+    The message must have no `fields`. The result has three parts to concatenate: a prefix, the body and the correlation
+    number.
+    """
     high, low = divmod(correlation, 0x80)
     end = _CORRELATION_STARTS[low] + _shared_varint(high) if high else _CORRELATION_TAG + varint(low)
     return plain_prefix(name, len(body), len(end)), body, end
@@ -203,7 +220,10 @@ def to_protobuf(name: str, body: bytes, fields: Fields, correlation: int = 0) ->
 
 
 def content_of(message: Message) -> pb.Message:
-    """Return the protobuf form of a message without its correlation number: if possible, the one that it arrived in."""
+    """Return a message's name, body and fields as a protobuf message, without the correlation number.
+
+    If possible, the protobuf object that was received is returned, to avoid a copy.
+    """
     if isinstance(message._fields, pb.Message) and not message.correlation:
         return message._fields
     return to_protobuf(message.name, message.body, message.fields)
@@ -216,7 +236,10 @@ def encode(name: str, body: bytes, fields: Fields, correlation: int = 0) -> byte
 
 
 def decode(parcel: pb.Parcel, deadline: float = 0.0) -> list[Message]:
-    """Return the messages of a parcel. Raises `DecodeError` if they are malformed or do not match its numbers."""
+    """Parse the messages in a received batch.
+
+    Raises `DecodeError` if they are malformed, or if their number differs from `parcel.count`.
+    """
     flags = parcel.flags & _MESSAGE_FLAGS
     head = Header(parcel.sender, parcel.recipient, parcel.incarnation, parcel.ttl, flags, deadline)
     first = parcel.first

@@ -1,4 +1,4 @@
-"""The send window from one thread to one recipient: numbers, batches and retransmits messages until acknowledged."""
+"""The send window from one named thread to one recipient: numbers, batches and retransmits messages."""
 
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -17,11 +17,20 @@ from forebay.util.aliases import renamed
 
 PARCEL_MESSAGES = 1024
 PARCEL_BYTES = 256 * 1024
-"""Size at which a parcel is closed. Both limits are capped at a quarter of the window. One message may be larger."""
+"""The size in bytes at which a batch of outgoing messages is complete, and a new batch is started.
+
+If a quarter of the send window is smaller, that size is used instead. A single message may exceed the size.
+"""
 ALONE_BYTES = PARCEL_BYTES
-"""A larger message gets its own parcel, so that neighbors cannot push it over the limit of a recipient or a proxy."""
+"""The size in bytes above which a message is sent in a batch of its own.
+
+Otherwise the other messages in its batch could make the batch exceed the recipient's size limit.
+"""
 DEADLINE_SPREAD = 0.05
-"""Seconds by which the deadlines of the requests in one parcel may differ. The latest applies to all."""
+"""A request can join a batch only if its deadline is within this many seconds of that of the batch's first message.
+
+The whole batch is sent with the latest of the deadlines.
+"""
 
 
 @renamed(window_octets="window_bytes", longest_repeat="max_probe_interval")
@@ -30,13 +39,16 @@ class OutboxSettings:
     """The send window and retransmission timers for one recipient."""
 
     window_messages: int = 16_384
-    """Unacknowledged messages at which the sender pauses."""
+    """Number of unacknowledged messages to one recipient at which the sender pauses."""
     window_bytes: int = 8 * 1024 * 1024
-    """Unacknowledged bytes at which the sender pauses."""
+    """Total size in bytes of the unacknowledged messages to one recipient at which the sender pauses."""
     repeat: float = 3.0
-    """Seconds without a receipt before the recipient is asked what it is missing. The timeout then doubles."""
+    """Seconds that a sender waits for an acknowledgement before it asks the recipient which messages are missing.
+
+    The wait doubles with each attempt.
+    """
     max_probe_interval: float = 60.0
-    """Maximum seconds between those questions."""
+    """Maximum seconds between two attempts to ask a recipient about unacknowledged messages."""
 
     if TYPE_CHECKING:
         window_octets: int = field(default=0, kw_only=True)
@@ -47,7 +59,10 @@ class OutboxSettings:
         check_fields(self, as_seconds, "repeat", "max_probe_interval")
 
     def is_full(self, messages: int, nbytes: int, *, was_full: bool) -> bool:
-        """Return whether a window is full. It stays full until half of it is free."""
+        """Return whether a send window with this many unacknowledged messages and bytes is full.
+
+        If it was already full (`was_full`), it stays full until both numbers are below half of their limits.
+        """
         part = 2 if was_full else 1
         return messages * part >= self.window_messages or nbytes * part >= self.window_bytes
 
@@ -58,7 +73,7 @@ def timeout_ms(deadline: float, now: float) -> int:
 
 
 class Chunk:
-    """Consecutive messages that are sent as one parcel."""
+    """A batch of consecutive messages to one recipient. The batch is sent and retransmitted as a unit."""
 
     __slots__ = ("count", "deadline", "first", "flags", "member", "messages", "sent", "settled", "settled_from", "ttl")
 
@@ -70,16 +85,25 @@ class Chunk:
         self.flags = flags
         self.messages = messages
         self.sent: float | None = None
-        """Monotonic time of the last transmission; None while the chunk is queued."""
+        """Monotonic time at which this batch was last sent; None while it waits to be sent."""
         self.member = 0
-        """`Outbox.member` at the first transmission."""
+        """For a load-balanced batch, the unique ID (incarnation) of the group member to which it was first sent."""
         self.settled: set[int] | None = None
-        """The sequence numbers that have had partial receipts."""
+        """The sequence numbers of the messages in this batch that have already been acknowledged one by one.
+
+        It is None until the first such acknowledgement arrives.
+        """
         self.settled_from = 0
-        """The end of the previous unacknowledged chunk, when a retransmission was last queued."""
+        """The start of the range of already acknowledged sequence numbers that directly precedes this batch.
+
+        It is set when the batch is retransmitted, to the end of the previous batch that is still unacknowledged.
+        """
 
     def unsettled(self) -> list[range]:
-        """Return the sequence numbers that have had no partial receipt."""
+        """Return the sequence numbers of the messages in this batch that are still unacknowledged, as ranges.
+
+        A recipient can acknowledge single messages of a batch.
+        """
         sequences = range(self.first, self.first + self.count)
         if not self.settled:
             return [sequences]
@@ -88,60 +112,86 @@ class Chunk:
 
 
 class Outbox:
-    """Numbers messages, groups them into chunks, and retains each chunk until its receipt arrives."""
+    """The send buffer for one recipient.
+
+    It gives messages their sequence numbers, groups them into batches, and keeps each batch until it is acknowledged.
+    A batch that is never retransmitted (`SENT_ONCE`) is kept only until it is sent.
+    """
 
     awaits_handler = False
 
     def __init__(
         self, sender: str, recipient: str, incarnation: int, settings: OutboxSettings, group: str = ""
     ) -> None:
-        """Both addresses include the domain. `group` is the group from which the recipient was chosen, if any."""
+        """Create an empty buffer for the unacknowledged messages from `sender` to `recipient`.
+
+        Both are full addresses, `name@domain`. For load-balanced messages, `group` is the group from which the
+        recipient was chosen.
+        """
         self.sender = sender
         self.recipient = recipient
         self.incarnation = incarnation
         self.next = 1
         """Sequence number of the next message."""
         self.messages = 0
-        """Unacknowledged messages in closed chunks."""
+        """Number of unacknowledged messages, not counting the batch that is still being filled."""
         self.nbytes = 0
-        """Size of those messages."""
+        """Total size of the unacknowledged messages, not counting the batch that is still being filled."""
         self.full = False
-        """Whether the sender must pause."""
+        """Whether this send buffer has so many unacknowledged messages that its sender must pause."""
         self.on_reopened: Callable[[Outbox], None] = lambda _: None
-        """Called when sending has freed a full window, which no receipt will announce."""
+        """A callback for when the full send window gains room without an acknowledgement arriving.
+
+        That happens on sending messages that are never retransmitted, because they need not be kept.
+        """
         self.queued = False
-        """Set by the caller while this outbox is in its ready queue."""
+        """Whether this outbox is already scheduled for sending.
+
+        The code that drains the outboxes sets this flag, to avoid scheduling an outbox twice.
+        """
         self.transmitted = 1
-        """No message from this sequence number on has left the process."""
+        """The sequence number after the highest one sent so far. A message with a lower number is a retransmission."""
         self.retransmitted = 1
-        """No message from this sequence number on was sent twice. Lower ones may have copies in the network."""
+        """One more than the highest sequence number that has been retransmitted.
+
+        Messages with lower numbers may have duplicates in the network.
+        """
         self.confirmations = Confirmations()
         self.recipient_load = 0
-        """The unhandled messages that a member of a group last reported."""
+        """The number of unhandled messages that the recipient, a load-balanced group member, last reported."""
         self.member = 0
-        """The incarnation of the thread that last answered a probe of the group under the recipient's name."""
+        """The instance ID (incarnation) of the group member that last answered from the recipient's address.
+
+        It changes when a new endpoint takes over the same name.
+        """
         self._group = group
         self._deadline = self._first_deadline = 0.0
-        """The latest deadline in the open chunk, and that of its first message."""
+        """The latest deadline among the requests in the batch that is currently being assembled.
+
+        `_first_deadline` is the deadline of the first message in that batch.
+        """
         self._settings = settings
         self._max_messages = max(1, min(PARCEL_MESSAGES, settings.window_messages // 4))
         self._max_bytes = max(1, min(PARCEL_BYTES, settings.window_bytes // 4))
         self._first_open = 1
-        """Sequence number of the first message that is not in a chunk yet."""
+        """Sequence number of the first message in the batch that is still being filled."""
         self._parts: list[bytes] = []
         self._open_count = 0
         self._open_bytes = 0
         self._ttl = self._flags = 0
         self._queue: deque[Chunk] = deque()
         self._unresolved: dict[int, Chunk] = {}
-        """Unacknowledged chunks in order, by first sequence number. Excludes chunks that are sent only once."""
+        """The unacknowledged batches of messages, in order, keyed by their first sequence number.
+
+        Batches that are never retransmitted are not included.
+        """
         self._timeout = settings.repeat
         self._rewound: tuple[int, float] = (0, 0.0)
         self._probed = -1.0
-        """Monotonic time of the last probe."""
+        """Monotonic time at which the sender last asked the recipient about an overdue acknowledgement."""
 
     def threads(self) -> list[str]:
-        """Return the address of the recipient, unless it is a group."""
+        """Return the recipient's address in a list, or an empty list if the recipient is a multicast group."""
         return [] if self.multicast else [self.recipient]
 
     @property
@@ -151,26 +201,32 @@ class Outbox:
 
     @property
     def floor(self) -> int:
-        """The lowest sequence number that may still be sent, apart from messages that are sent only once."""
+        """The lowest sequence number that this outbox may still transmit or retransmit.
+
+        A message that is sent without retransmission stops counting as soon as it has been transmitted.
+        """
         return min(next(iter(self._unresolved), self.transmitted), self.transmitted)
 
     @property
     def waiting(self) -> bool:
-        """Whether there is something to send."""
+        """Whether this send buffer has messages that wait to be sent or retransmitted."""
         return bool(self._open_count or self._queue)
 
     @property
     def empty(self) -> bool:
-        """Whether everything is sent, acknowledged and confirmed."""
+        """Whether this send buffer has no message that waits to be sent, acknowledged, or confirmed as handled."""
         return not (self._open_count or self._queue or self._unresolved or self.confirmations)
 
     @property
     def unresolved(self) -> int:
-        """Number of messages that lack a receipt or a confirmation."""
+        """Number of messages that have not been acknowledged as received, or still await a confirmation of handling."""
         return max(self.messages + self._open_count, len(self.confirmations))
 
     def _update_full(self) -> None:
-        """Update `full`. The open chunk does not count."""
+        """Recompute `full`, which says whether too many messages or bytes are unacknowledged.
+
+        Messages in the batch that is still being assembled are not counted.
+        """
         self.full = self._settings.is_full(self.messages, self.nbytes, was_full=self.full)
 
     def put(
@@ -183,9 +239,11 @@ class Outbox:
         correlation: int = 0,
         deadline: float = 0.0,
     ) -> int:
-        """Add a message, and return its sequence number. Raises `MessageTooLargeError` or `ValueError`.
+        """Queue a message for the recipient, and return its sequence number.
 
-        `deadline` is the monotonic time after which a request need not be handled; 0 for never.
+        Raises `MessageTooLargeError` or `ValueError`.
+
+        For a request, `deadline` is the monotonic time after which it need not be handled. 0 means no deadline.
         """
         encoded = encode(name, body, fields, correlation) if fields else b""
         size = len(encoded or body) + len(name)
@@ -236,7 +294,7 @@ class Outbox:
         self._update_full()
 
     def take(self, now: float) -> pb.Parcel | None:
-        """Return the next parcel to send, or None."""
+        """Return the next batch of messages for the recipient and mark it as sent. Return None if none is waiting."""
         if not self._queue:
             if not self._open_count:
                 return None
@@ -277,7 +335,11 @@ class Outbox:
         return parcel
 
     def settle_part(self, chunk_first: int, first: int, count: int) -> Chunk | None:
-        """Record a partial receipt, and return a chunk without contents for the messages that it is the first for."""
+        """Record an acknowledgement for part of a batch: `count` messages, from sequence number `first`.
+
+        `chunk_first` is the first sequence number of the batch. Return a `Chunk` without message data that describes
+        the acknowledged range, or None if the batch is no longer waiting for an acknowledgement.
+        """
         if (chunk := self._unresolved.get(chunk_first)) is None:
             return None
         sequences = range(max(first, chunk.first), min(first + count, chunk.first + chunk.count))
@@ -288,7 +350,10 @@ class Outbox:
         return part
 
     def resolve(self, first: int, count: int) -> list[Chunk]:
-        """Remove and return the chunks that a receipt covers in whole or in part."""
+        """Remove and return the batches that contain any of the `count` sequence numbers from `first`.
+
+        This is called when the recipient or a router has reported the outcome of those messages.
+        """
         found = []
         end = first + count
         while first < end:
@@ -305,7 +370,10 @@ class Outbox:
         return found
 
     def _scan(self, first: int, end: int) -> list[Chunk]:
-        """Remove and return the chunks of a range that is already partly acknowledged."""
+        """Remove and return the unacknowledged batches that overlap the sequence numbers from `first` up to `end`.
+
+        This slower search is used when no remaining batch begins exactly at `first`.
+        """
         earlier = takewhile(lambda chunk: chunk.first < end, self._unresolved.values())
         keys = [chunk.first for chunk in earlier if chunk.first + chunk.count > first]
         return [self._unresolved.pop(key) for key in keys]
@@ -318,13 +386,14 @@ class Outbox:
             self._queue.remove(chunk)
 
     def rewind(self) -> None:
-        """Queue all unacknowledged chunks for retransmission."""
+        """Queue all unacknowledged batches of messages for retransmission."""
         self._requeue(list(self._unresolved.values()))
 
     def gap(self, sequence: int, now: float) -> bool:
-        """Queue a retransmission from `sequence`, which the recipient is missing, and return whether there is any.
+        """Queue messages for retransmission, because the recipient is missing those from `sequence` on.
 
-        Every parcel after a gap reports it, so repeated reports within the retransmission timeout are ignored.
+        Return whether anything was queued. The recipient reports the same gap for each later batch that it receives.
+        Repeated reports are therefore ignored until the retransmission timeout has passed.
         """
         known, since = self._rewound
         if sequence == known and now - since < self._settings.repeat:
@@ -340,10 +409,10 @@ class Outbox:
         return bool(again)
 
     def probe(self, now: float) -> pb.Parcel | None:
-        """Return a probe if the oldest receipt is overdue.
+        """Return a query (probe) for the recipient if the oldest acknowledgement is overdue, or else None.
 
-        The probe travels behind the messages. If they are only delayed, their receipts arrive before its answer, and
-        nothing is sent twice.
+        The query travels behind the messages. If they are merely delayed, their acknowledgements arrive before the
+        answer to the query, so nothing is retransmitted needlessly.
         """
         oldest = next(iter(self._unresolved.values()), None)
         if oldest is None or oldest.sent is None or now - max(oldest.sent, self._probed) < self._timeout:
@@ -354,7 +423,10 @@ class Outbox:
         return self._probe(last.first + last.count, oldest.ttl, 0)
 
     def probe_answered(self, end: int) -> None:
-        """Queue a retransmission of what preceded a probe and still has no receipt."""
+        """Retransmit lost messages after the recipient has answered a query about overdue acknowledgements.
+
+        A message counts as lost if it was sent before the query, is numbered below `end`, and is still unacknowledged.
+        """
         chunks = takewhile(lambda chunk: chunk.first < end, self._unresolved.values())
         self._requeue([chunk for chunk in chunks if self._was_probed(chunk)])
 
@@ -362,12 +434,18 @@ class Outbox:
         return chunk.sent is not None and chunk.sent < self._probed
 
     def inquiry(self, now: float) -> pb.Parcel | None:
-        """Return a probe for a confirmation that may have been lost, if one is overdue."""
+        """Return a query that asks the recipient about a message whose confirmation is overdue, or None.
+
+        The recipient has already received that message, but has not confirmed that it has handled it.
+        """
         oldest = self.confirmations.overdue(now, self._settings.repeat)
         return self._probe(oldest, CONTROL_TTL, CONFIRM) if oldest is not None and oldest < self.floor else None
 
     def request_probe(self) -> pb.Parcel:
-        """Return a probe that asks whether the thread that has acknowledged the messages still exists."""
+        """Return a query that asks whether the endpoint that received this outbox's messages still exists.
+
+        It is sent while a request is waiting for its reply.
+        """
         return self._probe(self.floor - 1, CONTROL_TTL, REQUEST)
 
     def _probe(self, first: int, ttl: int, flags: int) -> pb.Parcel:
@@ -391,7 +469,7 @@ class Outbox:
         self._queue = deque(sorted([*self._queue, *sent], key=lambda chunk: chunk.first))
 
     def abandon(self) -> Iterator[Chunk]:
-        """Empty the outbox, because the recipient no longer exists, and return the unacknowledged chunks."""
+        """Empty this send buffer, because its recipient or sender is gone. Return its unacknowledged batches."""
         if self._open_count:
             self._close()
         left = {chunk.first: chunk for chunk in self._queue} | self._unresolved

@@ -1,4 +1,4 @@
-"""Builds receipts, and reads the failure that one reports."""
+"""Builds and reads receipts. A receipt tells a sender whether its messages were delivered or have failed."""
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.events import Failure
@@ -6,7 +6,7 @@ from forebay.protocols.router.skal import CONTROL_TTL, DROP_NAMES, OUTCOME_UNKNO
 
 
 def receipt_for(parcel: pb.Parcel, outcome: pb.Outcome, failure: Failure | None = None) -> pb.Receipt:
-    """Return a receipt for all messages of a parcel."""
+    """Return a receipt for all messages of a batch."""
     receipt = pb.Receipt(
         sender=parcel.sender,
         recipient=parcel.recipient,
@@ -23,5 +23,8 @@ def receipt_for(parcel: pb.Parcel, outcome: pb.Outcome, failure: Failure | None 
 
 
 def failure_of(receipt: pb.Receipt) -> Failure:
-    """Return the failure that a negative receipt reports. An outcome from a later release counts as unknown."""
+    """Return the `Failure` that a negative acknowledgement (receipt) reports.
+
+    An outcome code that this release does not recognize is reported as `OUTCOME_UNKNOWN`.
+    """
     return Failure(receipt.notice or DROP_NAMES.get(receipt.outcome, OUTCOME_UNKNOWN), receipt.extra)

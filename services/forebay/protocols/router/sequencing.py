@@ -9,30 +9,33 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.flags import OUT_OF_ORDER_OK, RETRANSMITTED
 
 MAX_SOURCES = 65_536
-"""Sender streams to track. The least recently active is evicted first."""
+"""The maximum number of (sender, recipient) message streams whose sequence numbers are tracked.
+
+Above it, the stream that has been inactive for longest is forgotten.
+"""
 MAX_EARLY_RUNS = 1024
-"""Runs of out-of-order messages to track per sender."""
+"""Maximum number of sequence number ranges to remember per sender for messages that arrived out of order."""
 
 
 class Disposition(Enum):
-    """The action to take for a parcel."""
+    """The action to take for a received batch of messages, given its sequence numbers."""
 
     TAKE = "take"
-    """Deliver its messages, except the first `skip`."""
+    """Deliver the batch's messages. The first `Decision.skip` of them are duplicates, and are left out."""
     DUPLICATE = "repeat"
-    """All messages were delivered before; acknowledge them again."""
+    """The whole batch was delivered before. Do not deliver it, but acknowledge it again."""
     GAP = "gap"
-    """Earlier messages are missing; the sender must retransmit from `expected`."""
+    """Messages before this batch are missing. The sender must retransmit from `Decision.expected` on."""
 
 
 class Decision(NamedTuple):
-    """The result of checking a parcel's sequence numbers."""
+    """The result of checking the sequence numbers of a received batch of messages."""
 
     disposition: Disposition
     skip: int = 0
-    """Number of leading duplicates."""
+    """The number of messages at the start of the batch that are duplicates and must not be delivered."""
     expected: int = 0
-    """With GAP: the first missing sequence number."""
+    """The first missing sequence number, if the batch arrived after a gap (`Disposition.GAP`)."""
 
 
 _TAKE_ALL = Decision(Disposition.TAKE)
@@ -40,23 +43,27 @@ _DUPLICATE = Decision(Disposition.DUPLICATE)
 
 
 class SenderSequence:
-    """The sequence numbers that one recipient has received from one incarnation of a sender."""
+    """Tracks which sequence numbers a recipient has received on one message stream from one sender."""
 
     __slots__ = ("_early", "expected", "first_original", "start")
 
     def __init__(self, expected: int) -> None:
         self.start = expected
         self.expected = expected
-        """Lowest sequence number that is still outstanding."""
+        """The lowest sequence number that the recipient is still waiting for from this sender."""
         self.first_original = 0
-        """The number of the first message that arrived as a first transmission, or 0."""
+        """The sequence number of the first message received from this sender that was not a retransmission.
+
+        It is 0 until such a message arrives.
+        """
         self._early: dict[int, int] = {}
-        """Runs accepted out of order, from first sequence number to exclusive end."""
+        """The ranges of messages accepted out of order, as a map from first sequence number to exclusive end."""
 
     def check(self, first: int, count: int, floor: int, *, any_order: bool) -> Decision:
-        """Classify a run of messages, and record it if it is accepted.
+        """Classify `count` messages from `first` as new, duplicate or after a gap, and record new ones.
 
-        `floor` is the lowest sequence number that the sender may still send. With `any_order`, a gap is allowed.
+        `floor` is the lowest sequence number that the sender may still send. With `any_order`, messages after a gap are
+        accepted too, unless `MAX_EARLY_RUNS` such ranges are already recorded.
         """
         end = first + count
         if (floor := min(floor, first)) > self.expected:
@@ -73,14 +80,21 @@ class SenderSequence:
         return Decision(Disposition.GAP, expected=self.expected)
 
     def follow(self, first: int, count: int) -> bool:
-        """Accept a run if it is the next one and none was accepted out of order. This is the fast path."""
+        """Try to record `count` messages starting at sequence number `first`, and return whether that worked.
+
+        This is the fast path for in-order delivery. It works only if `first` is the expected number and no later
+        message has arrived early.
+        """
         if first != self.expected or self._early:
             return False
         self.expected = first + count
         return True
 
     def _reach(self, sequence: int) -> None:
-        """Advance to a sequence number, and past any early runs that follow it."""
+        """Set the next expected sequence number to `sequence`.
+
+        If the messages from there on have already arrived out of order, advance past them too.
+        """
         self.expected = sequence
         early = self._early
         while early and (first := min(early)) <= self.expected:
@@ -88,7 +102,10 @@ class SenderSequence:
 
 
 class SequenceTracker:
-    """Tracks the sequence numbers of all messages that one process receives."""
+    """Detects duplicate and missing messages for one client process.
+
+    It tracks the received sequence numbers for each pair of sender and recipient.
+    """
 
     def __init__(self) -> None:
         self._sources: OrderedDict[tuple[str, int, str], SenderSequence] = OrderedDict()
@@ -99,7 +116,11 @@ class SequenceTracker:
         return len(self._sources)
 
     def check(self, parcel: pb.Parcel, member: str = "") -> Decision:
-        """Classify a parcel, and record it if it is accepted. Broadcasts for one `member` are tracked separately."""
+        """Decide from its sequence numbers whether a received batch is new, a duplicate, or follows a gap.
+
+        The numbers of an accepted batch are recorded. If `member` names a group member, they are recorded for that
+        member alone.
+        """
         key = (parcel.sender, parcel.incarnation, member or parcel.recipient)
         first, floor = parcel.first, parcel.floor
         if source := self._sources.get(key):
@@ -116,12 +137,20 @@ class SequenceTracker:
         return source.check(first, parcel.count, floor, any_order=parcel.flags & OUT_OF_ORDER_OK != 0)
 
     def may_have_reached_predecessor(self, copy: pb.Parcel) -> bool:
-        """Return whether a checked retransmission was first sent before anything that the present recipient has got."""
+        """Return whether an earlier endpoint of the same name may have received a retransmitted batch.
+
+        That is possible unless the current endpoint has received the first transmission of this batch, or of an earlier
+        batch from the same sender.
+        """
         source = self._sources[copy.sender, copy.incarnation, copy.recipient]
         return copy.first < (source.first_original or math.inf)
 
     def first_received(self, probe: pb.Parcel) -> int:
-        """Return the number from which the present recipient has received the messages of a probe's sender."""
+        """Return the sequence number from which the recipient of `probe` has tracked its sender's messages.
+
+        If it has tracked none, return `probe.floor`. Messages with lower numbers may have gone to a previous endpoint
+        that had the recipient's name.
+        """
         key = (probe.sender, probe.incarnation, probe.recipient)
         if key not in self._sources:
             return probe.floor
@@ -140,6 +169,9 @@ class SequenceTracker:
         return source
 
     def forget_recipient(self, recipient: str) -> None:
-        """Discard the state of a thread that has ended, so that a successor of the same name starts clean."""
+        """Forget the sequence numbers that an ended Router thread has received.
+
+        A new thread with the same name then starts without them.
+        """
         for key in self._keys.pop(recipient, ()):
             del self._sources[key]

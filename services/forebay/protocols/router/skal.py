@@ -1,4 +1,4 @@
-"""Names of the router's drop notices and alarms.
+"""Names of the router's alarms, and the codes (notices) that tell a sender why a message was dropped.
 
 The `skal-` prefix comes from SKAL, the message-passing framework whose routing design the router follows.
 """
@@ -10,23 +10,38 @@ DROP_NO_NETWORK = "skal-drop-no-network"
 DROP_SHUTDOWN = "skal-msg-drop-shutdown"
 DROP_TTL = "skal-drop-ttl"
 DROP_FULL = "skal-drop-full"
-"""Counts messages refused because an outlet is at its limit. A notice only if no member gets a broadcast."""
+"""The drop reason for messages that a router refused because a queue for their recipient was full.
+
+The sender is notified of this reason only for a broadcast.
+"""
 DROP_NO_MEMBERS = "skal-drop-no-members"
 DROP_GROUP_FULL = "skal-drop-group-full"
-"""Counts group messages that a member missed because its queue was at its limit. The sender gets no notice."""
+"""The drop reason for a broadcast that a group member missed because its queue was full.
+
+Such drops are only counted, and the sender is not told.
+"""
 DROP_DISCONNECTED = "skal-drop-disconnected"
-"""Counts group messages that a process missed because it lost its router. The sender gets no notice."""
+"""The drop reason for group messages that a process missed while it was disconnected from its router.
+
+It appears only in counters, and the senders are not notified.
+"""
 DROP_TOO_LARGE = "skal-drop-too-large"
 DROP_UNREADABLE = "skal-drop-unreadable"
 DROP_REJECTED = "skal-drop-rejected"
 DROP_DENIED = "skal-drop-denied"
-"""The role of the sender does not allow sending, or that of the recipient does not allow receiving."""
+"""The drop reason for a message that access rules forbid.
+
+Either the sender's role does not allow sending, or the recipient's role does not allow receiving.
+"""
 DROP_EXPIRED = "skal-drop-expired"
-"""Counts requests that were not handled because their senders had stopped waiting."""
+"""The drop reason for a request that was not handled because its sender had stopped waiting for the reply."""
 BUSY = "skal-busy"
-"""Not a drop: a member of a group leaves a message to an idle one."""
+"""The notice with which a busy group member declines a load-balanced message, so another gets it.
+
+The message does not count as dropped.
+"""
 OUTCOME_UNKNOWN = "skal-outcome-unknown"
-"""Not a drop: the message may or may not have been handled."""
+"""The code that tells a sender that its message may or may not have been handled. It does not count as a drop."""
 
 DROP_NAMES: dict[int, str] = {
     pb.OUTCOME_NO_RECIPIENT: DROP_NO_RECIPIENT,
@@ -34,7 +49,7 @@ DROP_NAMES: dict[int, str] = {
     pb.OUTCOME_SHUTDOWN: DROP_SHUTDOWN,
     pb.OUTCOME_TTL: DROP_TTL,
 }
-"""The drop notice for each receipt outcome."""
+"""Maps each failure outcome in a delivery receipt to the drop reason that the sender is given."""
 NOTICES = (
     *DROP_NAMES.values(),
     DROP_FULL,
@@ -48,7 +63,7 @@ NOTICES = (
     DROP_EXPIRED,
     OUTCOME_UNKNOWN,
 )
-"""Everything that a router counts."""
+"""All codes for message failures, such as drop reasons, for which a router keeps a count."""
 
 ALARM_DUPLICATE_THREAD = "skal-conflict-duplicate-thread"
 ALARM_BAD_GROUP = "skal-protocol-bad-group"
@@ -64,9 +79,12 @@ ALARM_DROP_TTL = "skal-drop-ttl"
 ALARM_STALLED = "skal-process-stalled"
 ALARM_LINK_DOWN = "skal-link-down"
 MAX_COMMENT_LENGTH = 1000
-"""Characters to which an alarm's comment is truncated."""
+"""Number of characters to which an alarm's comment is truncated."""
 
 DEFAULT_TTL = 4
 """Number of routers that a message may pass."""
 CONTROL_TTL = 16
-"""TTL of signals and receipts. It is higher because they must get back to the sender."""
+"""The hop limit for flow control signals and acknowledgements.
+
+It is higher than the default for messages, because the response to a message must be able to reach its sender.
+"""

@@ -1,4 +1,4 @@
-"""The input queue of a thread, with three priorities: internal events, urgent messages and regular messages."""
+"""The input queue of a named thread, with three priorities: events, urgent and regular messages."""
 
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -11,21 +11,35 @@ M = TypeVar("M")
 
 IN_FLIGHT_MESSAGES = 500_000
 IN_FLIGHT_BYTES = 64 << 20
-"""What a queue accepts beyond its limits, because it was on its way before the router was asked to hold it."""
+"""The extra bytes of broadcasts that a full queue accepts if the router can buffer broadcasts for it.
+
+This leaves room for the broadcasts that are already in transit when the process asks the router to start buffering.
+"""
 
 
 @dataclass(frozen=True)
 class QueueLimits:
-    """Watermarks of a thread's queue. Events do not count."""
+    """The limits of a Router thread's input queue. They apply to messages, and not to queued events."""
 
     high: int = 4096
-    """Length at which senders are paused. The queue still accepts messages that are in flight."""
+    """Number of queued messages at which senders are paused.
+
+    Messages that are already on their way are still accepted.
+    """
     low: int = 2048
-    """Length below which senders resume."""
+    """Number of queued messages below which paused senders resume."""
     group_messages: int = 65_536
-    """Length at which messages to the thread's groups are dropped, because they do not pause their senders."""
+    """The queue length at which further multicast messages for this Router thread are dropped.
+
+    This limit is needed because a full queue does not pause the senders of multicasts. If the router can buffer
+    multicasts, it is asked to do so at this length instead, and the queue accepts `IN_FLIGHT_MESSAGES` more.
+    """
     group_bytes: int = 64 * 1024 * 1024
-    """Size of the queued group messages at which further ones are dropped."""
+    """Total size in bytes of the queued multicast messages at which new multicast messages are dropped.
+
+    If the router can buffer multicasts, it is asked to do so at this size instead, and the queue accepts
+    `IN_FLIGHT_BYTES` more.
+    """
     high_bytes: int = 64 * 1024 * 1024
     """Size of the queued messages from other processes at which senders are paused. They resume below half of it."""
 
@@ -38,13 +52,17 @@ class QueueLimits:
 
 
 class _Batches:
-    """Estimates the size of a queue from its length, so that taking a message, which is the hot path, costs nothing."""
+    """Estimates the total size of the messages in a queue.
+
+    It records the size of each batch that is added, and infers from the queue's length which batches remain. Removing a
+    message is the hot path, and needs no bookkeeping this way.
+    """
 
     __slots__ = ("_batches", "_count", "_nbytes")
 
     def __init__(self) -> None:
         self._batches: deque[tuple[int, int]] = deque()
-        """Count and size of each batch that may still be queued, oldest first."""
+        """The message count and the size in bytes of each batch that may still be in the queue, oldest first."""
         self._count = self._nbytes = 0
 
     def add(self, count: int, nbytes: int) -> None:
@@ -62,7 +80,11 @@ class _Batches:
 
 
 class ThreadQueue(Generic[I, M]):
-    """A queue with watermarks. `I` is the type of internal events, and `M` that of messages."""
+    """An endpoint's input queue, with high and low watermarks for pausing and resuming its senders.
+
+    It holds events, of type `I`, and messages, of type `M`. Events are taken first, then urgent messages, and then
+    regular messages.
+    """
 
     __slots__ = (
         "_direct",
@@ -90,13 +112,13 @@ class ThreadQueue(Generic[I, M]):
 
     @property
     def full(self) -> bool:
-        """Whether senders must pause."""
+        """Whether the queue has reached its limit in messages or bytes, so that its senders must pause."""
         length = len(self._urgent) + len(self._regular)
         return self._direct.size(length) >= self._limits.high_bytes or length >= self._high
 
     @property
     def low(self) -> bool:
-        """Whether paused senders may resume."""
+        """Whether the queue has fallen below its low watermarks, so that paused senders may resume."""
         length = len(self._urgent) + len(self._regular)
         return length < self._low and 2 * self._direct.size(length) < self._limits.high_bytes
 
@@ -107,32 +129,46 @@ class ThreadQueue(Generic[I, M]):
 
     @property
     def broadcast_fill(self) -> float:
-        """The queue's contents as a fraction of its limits for group messages."""
+        """How full the queue is, measured against the limits for multicast messages.
+
+        1.0 means that a limit is reached.
+        """
         length = len(self)
         by_count = length / self._limits.group_messages
         return max(by_count, self._groups.size(length) / self._limits.group_bytes)
 
     def put_internal(self, item: I) -> None:
-        """Add an event."""
+        """Queue an event, such as the report of a dropped message. Events are handled before messages."""
         self.internal.append(item)
 
     def put(self, message: M, *, urgent: bool) -> bool:
-        """Add a message, and return whether the queue is now full."""
+        """Add a message to the end of the urgent or the regular messages.
+
+        Return whether the queue has reached its limit in messages. The limit in bytes is not checked.
+        """
         (self._urgent if urgent else self._regular).append(message)
         return len(self._urgent) + len(self._regular) >= self._high
 
     def extend(self, messages: Sequence[M], *, urgent: bool, nbytes: int = 0) -> None:
-        """Add messages in their order. `nbytes` counts towards `high_bytes`."""
+        """Add several messages to the queue, in order.
+
+        `nbytes` is their size, which counts toward the queue's limit `high_bytes`.
+        """
         if nbytes:
             self._direct.add(len(messages), nbytes)
         (self._urgent if urgent else self._regular).extend(messages)
 
     def put_back(self, messages: Sequence[M]) -> None:
-        """Return messages that were taken, so that they are taken next, in their order."""
+        """Put messages back at the front of the queue, in the given order, so that they are handled next."""
         self._urgent.extendleft(reversed(messages))
 
     def offer(self, messages: Sequence[M], nbytes: int, *, urgent: bool, router_holds: bool = False) -> int:
-        """Add group messages of about `nbytes` as far as the limits allow, and return the number that did not fit."""
+        """Queue as many multicast messages as the limits allow, and return how many did not fit.
+
+        `nbytes` is their approximate total size. `router_holds` means that the router can buffer broadcasts for this
+        endpoint. The limits are then higher, to leave room for the messages that arrive before the router starts to
+        buffer.
+        """
         length = len(self)
         max_messages = self._limits.group_messages + (IN_FLIGHT_MESSAGES if router_holds else 0)
         max_bytes = self._limits.group_bytes + (IN_FLIGHT_BYTES if router_holds else 0)
@@ -153,7 +189,10 @@ class ThreadQueue(Generic[I, M]):
         return self._regular.popleft() if self._regular else None
 
     def remove(self, is_chosen: Callable[[M], bool]) -> list[M]:
-        """Remove and return some messages. A blocking handler may be taking messages at the same time."""
+        """Remove and return the queued messages for which `is_chosen` returns True.
+
+        This is safe while a blocking handler takes messages from the queue in another OS thread.
+        """
         removed = []
         for queue in (self._urgent, self._regular):
             for message in filter(is_chosen, list(queue)):

@@ -12,37 +12,52 @@ if TYPE_CHECKING:
 
 @dataclass(eq=False)
 class Hold:
-    """One write of a subscriber, which may contain samples of several conduits."""
+    """A handle that delays the acknowledgement of received samples until a subscriber has stored them."""
 
     released: bool = False
 
 
 class AckHolds:
-    """The holds on each incoming conduit. They have no time limit, because other conduits and keepalives continue.
+    """Delays the acknowledgements of incoming channels until subscribers have stored the samples.
 
-    Subscribers that take holds need a node that receives on one thread.
+    The delay has no time limit, because it does not stop the other channels or the keepalives. This works only on a
+    node that processes all incoming datagrams on one thread.
     """
 
     def __init__(self) -> None:
         self.delivering: tuple[bytes, int] | None = None
-        """Peer ID and conduit number of the reliable samples that are being passed to subscribers."""
+        """The peer ID and channel number of the reliable samples that are currently being passed to subscribers."""
         self._held: dict[tuple[bytes, int], dict[Hold, tuple[Peer, Acknowledgement] | None]] = {}
-        """Each conduit's holds in order, with the last acknowledgement that followed each. They outlast a session."""
+        """The unfinished storage writes of subscribers, in order, by peer ID and channel number.
+
+        Each write is mapped to the acknowledgement to send when it finishes, if there is one. Entries are kept even if
+        the peer's session ends.
+        """
 
     def take(self, hold: Hold) -> None:
-        """From a subscriber's handler: acknowledge the samples that it accepts only after `release`."""
+        """Delay the acknowledgement of the samples that a subscriber's handler is receiving right now.
+
+        The handler calls this if it must store the samples first. The acknowledgement is sent after `release` is called
+        with the same `hold`.
+        """
         if self.delivering:
             self._held.setdefault(self.delivering, {}).setdefault(hold)
 
     def withhold(self, peer: Peer, answer: Acknowledgement) -> bool:
-        """Keep an acknowledgement if its conduit is held, and return whether it is."""
+        """Keep an outgoing acknowledgement back if a subscriber is still storing samples from its channel.
+
+        Return True if it was kept back. The caller must then not send it.
+        """
         holds = self._held.get((peer.peer_id, answer.conduit))
         if holds:
             holds[next(reversed(holds))] = peer, answer
         return bool(holds)
 
     def release(self, hold: Hold) -> list[tuple[Peer, Acknowledgement]]:
-        """End a hold, and return the acknowledgements that no longer wait for any."""
+        """Record that a subscriber has stored the samples for which it took `hold`.
+
+        Return the delayed acknowledgements that may now be sent, each with its peer.
+        """
         hold.released = True
         due = []
         for conduit, holds in list(self._held.items()):

@@ -1,4 +1,4 @@
-"""Decides when a sender asks for acknowledgements. Receivers send none unless they are asked or see a gap."""
+"""Decides when a sender asks for acknowledgements. A receiver normally sends one only if asked or after a gap."""
 
 from __future__ import annotations
 
@@ -10,16 +10,23 @@ if TYPE_CHECKING:
     from forebay.protocols.congestion import CongestionController
 
 REQUESTS_PER_WINDOW = 4
-"""Number of acknowledgements requested while sending `window_bytes`."""
+"""How often the sender asks for an acknowledgement per transmit window (`window_bytes`) of data."""
 MAX_REQUEST_DELAY = 0.010
-"""Seconds for which a sent datagram may go without a request. It is well within the retransmission timeout."""
+"""Seconds after which a sender with more data asks for an acknowledgement again.
+
+The value is below the retransmission timeout.
+"""
 ROUND_TRIPS = 1.5
-"""Round trips without an acknowledgement before the first SYNCH."""
+"""Number of round trips without an acknowledgement after which the sender asks for one with a SYNCH message."""
 MAX_DOUBLINGS = 20
 
 
 class AckPoller:
-    """Asks with a flag on some datagrams, and with SYNCHs, backing off, when no acknowledgement arrives."""
+    """Decides when a sender asks its receivers for an acknowledgement.
+
+    Normally the request is a flag on a data datagram. If no answer arrives, the sender sends separate request messages
+    (SYNCH) at growing intervals.
+    """
 
     __slots__ = (
         "_asked_at",
@@ -36,15 +43,15 @@ class AckPoller:
         self._settings = settings
         self._path = path
         self._unasked = 0
-        """Bytes sent since the last request."""
+        """Bytes sent since an acknowledgement was last requested."""
         self._asked_at = self._sent_at = self._first_request = -inf
         self._quiet_since = inf
-        """Time of the last progress or SYNCH."""
+        """Time of the last acknowledgement that made progress, or of the last SYNCH (a request for one)."""
         self._doublings = 0
 
     @property
     def due(self) -> float:
-        """Time of the next SYNCH, provided that samples are unacknowledged."""
+        """Time at which to request an acknowledgement with a SYNCH, if samples are still unacknowledged then."""
         settings, rtt = self._settings, self._path.rtt
         # Not the smoothed time: it includes this wait whenever an acknowledgement was lost, and would escalate.
         first = max(settings.synch_interval, ROUND_TRIPS * rtt.minimum if rtt.measured else 0.0)
@@ -52,9 +59,10 @@ class AckPoller:
         return min(due, self._sent_at + settings.synch_interval) if self._unasked else due
 
     def sent(self, size: int, now: float, *, last: bool, urgent: bool) -> bool:
-        """Record a new datagram and return whether it should ask.
+        """Record that a new datagram is being sent, and return whether it should request an acknowledgement.
 
-        `last` means that no other is ready, and `urgent` that the next may have to wait for the acknowledgement.
+        `last` means that no further datagram is ready. `urgent` means that the next datagram may have to wait for the
+        acknowledgement.
         """
         settings = self._settings
         self._unasked += size
@@ -70,29 +78,36 @@ class AckPoller:
         return not self._unasked
 
     def started(self, now: float) -> None:
-        """Record a first request: the SYNCH to a new member, or a datagram of an idle conduit."""
+        """Record the time of the first request for an acknowledgement, to a new receiver or after an idle period."""
         if now - self._first_request > self._path.rtt.smoothed:
             self._first_request = now
 
     def answered(self, now: float) -> None:
-        """Take the time since the first request as the round trip, if nothing better is known.
+        """Estimate the round-trip time from an incoming acknowledgement, if it has not been measured yet.
 
-        Under heavy loss, every cumulative acknowledgement covers a retransmission, and so yields no sample.
+        The estimate is the time since the first request for an acknowledgement. This fallback is needed under heavy
+        loss. Every acknowledgement then covers a retransmitted datagram, from which no round trip can be measured.
         """
         rtt = self._path.rtt
         if not rtt.measured and 0 < now - self._first_request < rtt.smoothed:
             rtt.update(now - self._first_request)
 
     def progressed(self, now: float) -> None:
-        """Reset the backoff, after an acknowledgement or the first datagram of an idle conduit."""
+        """Reset the backoff of acknowledgement requests.
+
+        Call it after an acknowledgement, or when an idle channel starts sending.
+        """
         self._quiet_since, self._doublings = now, 0
 
     def polled(self, now: float) -> None:
-        """Record a SYNCH. The interval doubles unless the SYNCH is the first request for some datagram."""
+        """Record that an explicit request for an acknowledgement (SYNCH) was sent.
+
+        The interval between requests doubles, unless this was the first request for the latest data.
+        """
         if not self._unasked:
             self._doublings = min(self._doublings + 1, MAX_DOUBLINGS)
         self._unasked, self._asked_at, self._quiet_since = 0, now, now
 
     def poll_now(self) -> None:
-        """Make a SYNCH due immediately."""
+        """Schedule a request for an acknowledgement (SYNCH) immediately."""
         self._quiet_since, self._doublings = -inf, 0

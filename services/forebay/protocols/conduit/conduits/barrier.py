@@ -1,4 +1,7 @@
-"""Waits for what has been written to some conduits, without waiting for them to become idle."""
+"""Barriers, which tell when the data written to some channels up to now has been acknowledged.
+
+Data that is written later is not awaited, so a barrier also works on channels that never become idle.
+"""
 
 from __future__ import annotations
 
@@ -15,34 +18,48 @@ if TYPE_CHECKING:
 
 
 class Barrier:
-    """Everything written to some conduits so far, including the writes that still wait for window space."""
+    """Tells when peers have acknowledged all data written to some channels before it was created.
+
+    That includes writes that were still waiting for space in a transmit window.
+    """
 
     __slots__ = ("_ends", "_peer", "_waiting")
 
     def __init__(self, writers: Iterable[ConduitWriter], peer: int | None = None) -> None:
-        """`peer` is the slot index of the only receiver to wait for. By default all are waited for."""
+        """Create a barrier for everything written to these channels so far.
+
+        `peer` is the index of the only peer whose acknowledgement to wait for. By default, it waits for all receivers.
+        """
         self._peer = peer
-        self._waiting: dict[TransmitConduit, list[Write]] = {each.conduit: each.blocked_writes for each in writers}
+        self._waiting: dict[TransmitConduit, list[Write]] = {
+            writer.conduit: writer.blocked_writes for writer in writers
+        }
         self._ends: dict[TransmitConduit, int] = {}
         self._locate()
 
     @property
     def has_closing_receiver(self) -> bool:
-        """Whether one of the conduits leads to a peer that is closing."""
-        return any(each.closing_members for each in self.conduits)
+        """Whether a receiver is shutting down on any of the channels that this barrier is waiting for."""
+        return any(conduit.closing_members for conduit in self.conduits)
 
     @property
     def conduits(self) -> list[TransmitConduit]:
-        """The conduits that it waits for."""
+        """The conduits that the barrier waits for."""
         return [*self._waiting, *self._ends]
 
     def passed(self) -> bool:
-        """Return whether the receivers have acknowledged all of it or lost their sessions."""
+        """Return whether the wait is over for all data that was written before this barrier was created.
+
+        It is over once every receiver has acknowledged that data or lost its session.
+        """
         self._locate()
         return not self._waiting and all(self._acknowledged(conduit, end) for conduit, end in self._ends.items())
 
     def obstacle(self) -> Obstacle | None:
-        """Return what to wait for next, or None if the barrier is passed. Only for a barrier without `peer`."""
+        """Return what the caller must wait for next, or None if all data before the barrier is acknowledged.
+
+        Do not call this on a barrier that was created with the `peer` argument.
+        """
         self._locate()
         for writes in self._waiting.values():
             return writes[-1].obstacle()
@@ -52,7 +69,10 @@ class Barrier:
         return None
 
     def connected_obstacle(self) -> Obstacle | None:
-        """Like `obstacle`, but do not wait for suspended peers."""
+        """Return an object to wait on until connected peers acknowledge all data written before the barrier.
+
+        Return None if they already have. Peers that are temporarily unreachable (suspended) are ignored.
+        """
         self._locate()
         for conduit, writes in self._waiting.items():
             if not conduit.suspended:
@@ -60,7 +80,10 @@ class Barrier:
         return next(filter(None, (conduit.connected_obstacle(end) for conduit, end in self._ends.items())), None)
 
     def _locate(self) -> None:
-        """Record the end of each conduit whose waiting writes have entered the window."""
+        """Determine, for each channel, the sequence number up to which acknowledgements are awaited.
+
+        A channel gets its number only when all the writes that were waiting for space have entered its transmit window.
+        """
         for conduit, writes in list(self._waiting.items()):
             while writes and not writes[-1].pending:
                 writes.pop()

@@ -1,4 +1,4 @@
-"""Detects a path that drops large datagrams and passes small ones, as a tunnel does that hides its MTU."""
+"""Detects a network path that drops large datagrams but passes small ones, such as a tunnel with a hidden MTU."""
 
 from __future__ import annotations
 
@@ -7,24 +7,33 @@ from math import inf
 from forebay.protocols.conduit.conduits.settings import SAFE_DATAGRAM_BYTES
 
 FALLBACK_SIZES = (SAFE_DATAGRAM_BYTES, 500)
-"""Sizes to fall back to. With all headers, they fit into the minimum MTUs of IPv6 and IPv4."""
+"""Smaller datagram sizes to try. With all headers, they fit into the minimum MTUs of IPv6 and IPv4."""
 FAILURES = 12
 FAILURE_SECONDS = 3.0
-"""A datagram must fail `FAILURES` times and for this long, while the peer answers, for its size to be blamed."""
+"""Seconds for which a datagram must keep getting lost before it counts as too large for the path.
+
+The peer must keep answering during that time. The datagram must also be lost at least `FAILURES` times.
+"""
 RETRY_SECONDS = 600.0
-"""Time after which the configured size is tried again, in case the path has changed or the loss was random."""
+"""Seconds after lowering the datagram size at which the sender tries the configured size again.
+
+The network path may have changed, or the losses may have been random.
+"""
 
 
 class DatagramSize:
-    """The size of the datagrams of one conduit."""
+    """Tracks the datagram size that the path of one channel can carry, and lowers it if large ones get lost."""
 
     __slots__ = ("_answered", "_failures", "_maximum", "_retry_at", "_since", "dropped", "is_blocked", "limit")
 
     def __init__(self, maximum: int) -> None:
         self.limit = maximum
-        """Size to fill datagrams to. A single sample or fragment may exceed it."""
+        """The current target size of a datagram in bytes.
+
+        The sender packs samples into a datagram up to this size. A single sample or fragment may exceed it.
+        """
         self.dropped = 0
-        """Size of a datagram that the path drops, until that is reported; otherwise 0."""
+        """The size of a datagram that proved too large for the network path, or 0 if there is none to report."""
         self.is_blocked = False
         """Whether the oldest datagram is too large for the path, and cannot be split."""
         self._maximum = maximum
@@ -34,7 +43,11 @@ class DatagramSize:
         self._retry_at = inf
 
     def answered(self, now: float, *, stuck: bool) -> None:
-        """Record an acknowledgement. `stuck` means that the peer still lacks the oldest datagram."""
+        """Record that the peer has sent an acknowledgement.
+
+        `stuck` means that the peer still lacks the oldest unacknowledged datagram. If it is False, the count of failed
+        retransmissions is reset, and the configured datagram size is restored if it is time to try that again.
+        """
         self._answered = stuck
         if not stuck:
             self.is_blocked = False
@@ -43,7 +56,12 @@ class DatagramSize:
                 self.limit, self._retry_at = self._maximum, inf
 
     def resent(self, size: int, now: float) -> None:
-        """Record a retransmission of the oldest datagram. Without an answer since the last, it may be an outage."""
+        """Record that the oldest unacknowledged datagram, of `size` bytes, was retransmitted.
+
+        Repeated retransmissions lower the size limit, because the path may be dropping large datagrams. A
+        retransmission counts only if the peer has answered since the previous one, which shows that small datagrams get
+        through.
+        """
         if not self._answered or size <= FALLBACK_SIZES[-1]:
             return
         self._answered = False
@@ -53,5 +71,5 @@ class DatagramSize:
             self._since = now
         elif self._failures >= FAILURES and now - self._since >= FAILURE_SECONDS:
             self._failures, self.dropped, self._retry_at = 0, size, now + RETRY_SECONDS
-            self.limit = min(self.limit, next(each for each in FALLBACK_SIZES if each < size))
+            self.limit = min(self.limit, next(fallback for fallback in FALLBACK_SIZES if fallback < size))
         self.is_blocked = indivisible and self._retry_at < inf

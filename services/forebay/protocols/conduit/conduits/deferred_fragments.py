@@ -1,7 +1,10 @@
-"""Fragments that are encoded only when they are sent: together over TCP, and one by one otherwise.
+"""Fragments of a large sample that are encoded only when they are sent, to suit the current transport.
 
-A message cannot be split once it has a sequence number. So each fragment keeps a number of its own and the size that
-suits UDP, to which the session may still move.
+Over TCP, several fragments are combined into one message. Over UDP, each fragment is a message of its own.
+
+Simply using larger fragments for TCP would not work. The session may move to UDP before they are acknowledged, and a
+fragment cannot be split once it has a sequence number. So every fragment is small enough for UDP and has its own
+sequence number.
 """
 
 from __future__ import annotations
@@ -14,11 +17,11 @@ from forebay.protocols.conduit.wire.messages import Data, Fragment, FragmentRun,
 
 @dataclass(slots=True)
 class DeferredFragment:
-    """Takes the place of any of a sample's fragments in the transmit window. Sequence numbers are unwrapped."""
+    """A placeholder in the transmit window for any fragment of one sample, encoded only when it is sent."""
 
     sample: Data | WriteData
     numbers: range
-    """Those of all fragments of the sample."""
+    """The unwrapped sequence numbers of all fragments of the sample."""
     mask: int
     chunk_size: int
     size: int
@@ -39,7 +42,10 @@ class DeferredFragment:
 
 
 class DeferredSeries:
-    """Hands out the deferred fragments of one sample. `overhead` is the most that their headers add to each."""
+    """Splits one sample into placeholder fragments, which are encoded only when they are sent.
+
+    `overhead` is the maximum size in bytes of a fragment's headers.
+    """
 
     def __init__(self, sample: Data | WriteData, chunk_size: int, overhead: int, first: int, mask: int) -> None:
         if type(sample.payload) is not bytes:  # The caller may change its buffer once the write has returned.

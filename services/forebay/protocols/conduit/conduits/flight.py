@@ -17,22 +17,28 @@ Span = tuple[int, int]
 
 
 class Flight:
-    """Translates between samples, which peers acknowledge, and datagrams, which the loss detector tracks."""
+    """Tracks the unacknowledged datagrams of one channel, and the range of samples in each.
+
+    Peers acknowledge samples, but packet loss is detected per datagram. This class translates between the two.
+    """
 
     __slots__ = ("_base", "_detector", "_firsts", "_runs", "_stops")
 
     def __init__(self, path: CongestionController) -> None:
         self._detector: LossDetector[int] = LossDetector(path)
         self._firsts: list[int] = []
-        """First sequence number of each unacknowledged datagram, in order. It is the detector's key."""
+        """The first sequence number of each unacknowledged datagram, in order.
+
+        It identifies the datagram for loss detection.
+        """
         self._stops: list[int] = []
         self._runs: dict[int, range] = {}
-        """The sequence numbers of each run that still counts as one datagram, by its key."""
+        """Sequence numbers of each group of fragments sent as one message, keyed by the first number."""
         self._base = 0
 
     @property
     def due(self) -> float:
-        """Time at which `next_lost` may next return a datagram."""
+        """The earliest time at which `next_lost` may report an unacknowledged datagram as lost."""
         return self._detector.wake_at
 
     def sent(self, first: int, stop: int, size: int, now: float) -> None:
@@ -43,7 +49,11 @@ class Flight:
         self._detector.sent(first, size, now)
 
     def sent_run(self, first: int, stop: int, size: int, now: float) -> None:
-        """Record a new run of fragments. At a sign of loss or delay, each begins to count as a datagram of its own."""
+        """Record that the fragments from `first` up to `stop` were sent together in one message.
+
+        They are tracked as one datagram at first. If a loss is detected or their acknowledgement is late, each fragment
+        is tracked separately from then on.
+        """
         self.sent(first, stop, size, now)
         self._runs[first] = range(first, stop)
 
@@ -58,7 +68,10 @@ class Flight:
         self.discard(self._base)
 
     def acknowledge(self, base: int, spans: Sequence[Span], now: float) -> bool:
-        """Remove the datagrams that end at or before `base` or lie within a span. Return whether there were any."""
+        """Stop tracking the datagrams that a peer has acknowledged, and return whether there were any.
+
+        The acknowledgement covers the sequence numbers before `base`, and the ranges in `spans`.
+        """
         if spans:
             self._split_runs()
         self._base = base
@@ -68,17 +81,20 @@ class Flight:
         return bool(arrived) and self._detector.acknowledged(arrived, now)
 
     def discard(self, base: int) -> None:
-        """Remove the datagrams that end at or before `base`, without counting them as delivered."""
+        """Stop tracking the datagrams whose samples all have sequence numbers below `base`.
+
+        Unlike acknowledged datagrams, they are not counted as delivered.
+        """
         self._detector.discard(self._remove(0, base))
 
     def containing(self, numbers: Iterable[int]) -> list[int]:
-        """Return the keys of the datagrams that contain any of these samples."""
+        """Return the first sequence numbers of the datagrams that contain any of these samples."""
         self._split_runs()
         positions = ((bisect_right(self._firsts, number) - 1, number) for number in numbers)
         return list({self._firsts[at]: None for at, number in positions if at >= 0 and number < self._stops[at]})
 
     def before(self, number: int) -> list[int]:
-        """Return the keys of the datagrams that end at or before `number`."""
+        """Return the first sequence numbers of the datagrams that end at or before `number`."""
         self._split_runs()
         return self._firsts[: bisect_right(self._stops, number)]
 

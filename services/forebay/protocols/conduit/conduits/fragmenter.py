@@ -28,10 +28,10 @@ T = TypeVar("T")
 
 
 class Fragmenter:
-    """Tracks the members' size limits, and holds the one sample whose fragments are not all in the window yet.
+    """Splits one large sample at a time into fragments, within the size limits of a channel's receivers.
 
-    A conduit carries fragments only while every member has negotiated them, because fragments have sequence numbers and
-    cannot be skipped. The maximum sample size is the smallest limit of any member.
+    A channel carries fragments only while every receiver has negotiated them, because fragments have sequence numbers
+    and cannot be skipped. The maximum sample size is the smallest limit of any receiver.
     """
 
     __slots__ = ("_limit", "_name", "_numbers", "_own_limit", "_peer_limits", "_preferred", "_series", "end", "largest")
@@ -39,15 +39,20 @@ class Fragmenter:
     def __init__(
         self, settings: ConduitSettings, marker: int, numbers: SequenceSpace, own_limit: int, end: int, preferred: int
     ) -> None:
-        """`marker` is the size of the conduit marker, and `end` the first sequence number.
+        """Create the fragmenter of one channel. `end` is the channel's first sequence number.
 
-        `own_limit` is the maximum sample size while there are no members; 0 disables fragmentation. A sample that
-        does not fit into a datagram of `preferred` bytes is fragmented if possible, and otherwise may take up to `mtu`.
+        `marker` is the size in bytes of the channel ID that starts each datagram. `own_limit` is the maximum sample
+        size while the channel has no receivers; 0 disables fragmentation. `preferred` is the datagram size above which
+        a sample is fragmented. A sample that cannot be fragmented is sent whole, in a datagram of at most
+        `settings.mtu` bytes.
         """
         self.largest = own_limit
-        """Maximum payload size of a fragmented sample; 0 if fragmentation is unavailable."""
+        """Maximum size in bytes of a sample that this channel can send in fragments.
+
+        It is 0 if the channel cannot use fragments.
+        """
         self.end = end
-        """Sequence number after the last fragment so far."""
+        """The sequence number that follows the last fragment of the most recently fragmented sample."""
         self._limit, self._name = min((settings.mtu - marker, "mtu"), (settings.window_bytes, "window_bytes"))
         self._preferred = min(self._limit, preferred - marker)
         self._numbers = numbers
@@ -57,7 +62,10 @@ class Fragmenter:
 
     @property
     def unfinished(self) -> bool:
-        """Whether fragments are waiting for window space. No other message may take a sequence number before them."""
+        """Whether some fragments of a large sample are still waiting for space in the transmit window.
+
+        Other messages must wait behind them, because a sample's fragments need consecutive sequence numbers.
+        """
         return self._series is not None
 
     @property
@@ -66,17 +74,17 @@ class Fragmenter:
         return self._limit
 
     def join(self, peer: int, largest: int) -> None:
-        """Add a member that accepts fragmented samples of up to `largest` bytes, or none if that is 0."""
+        """Add a receiver that accepts fragmented samples of up to `largest` bytes, or none if that is 0."""
         self._peer_limits[peer] = largest
         self._update_limit()
 
     def leave(self, peer: int) -> None:
-        """Remove a member."""
+        """Remove a receiver, so that its size limit no longer applies."""
         self._peer_limits.pop(peer, None)
         self._update_limit()
 
     def give_up(self) -> None:
-        """Discard the rest of the current sample, because no member is left."""
+        """Discard the remaining fragments of the current sample, because no receiver is left."""
         self._series = None
 
     def is_large(self, encoder: ItemEncoder[T], items: Sequence[T]) -> bool:
@@ -105,7 +113,11 @@ class Fragmenter:
         )
 
     def begin(self, message: Data | WriteData, first: int, *, deferred: bool = False) -> None:
-        """Start fragmenting a sample, numbering from `first`. `deferred` fragments can be sent as a run."""
+        """Start splitting a sample into fragments, the first of which gets the sequence number `first`.
+
+        With `deferred`, the fragments are encoded only when they are sent, so that several can be combined into one
+        message.
+        """
         chunk_size, overhead = self._sizes(message)
         if deferred and chunk_size >= MIN_RUN_CHUNK_BYTES:
             self._series = DeferredSeries(message, chunk_size, overhead, first, self._numbers.mask)
@@ -139,7 +151,10 @@ class Fragmenter:
         return self._sizes(message)[0]
 
     def _sizes(self, message: Data | WriteData) -> tuple[int, int]:
-        """Return the payload size per fragment that fits for any sequence number, and the most that headers add."""
+        """Return the payload size of each fragment of a sample, and the maximum size of a fragment's headers.
+
+        The payload size leaves room for the longest possible encoding of a sequence number.
+        """
         out = bytearray()
         encode(out, message._replace(number=0, payload=b""))
         # `out` has one byte each for the number and the length; allow for their maximum sizes and for the marker.
@@ -188,4 +203,4 @@ class _FragmentSeries:
         if isinstance(message, Data) and message.reliable and message.prid is None and not message.s:
             return encode_samples(first, numbers.mask, message.rid, chunks, marker=marker)
         parts = [message._replace(payload=chunk) for chunk in chunks]
-        return [marker + each for each in MESSAGE_ENCODER.encode(first, numbers, parts)]
+        return [marker + message for message in MESSAGE_ENCODER.encode(first, numbers, parts)]

@@ -1,4 +1,7 @@
-"""Which samples a receiver has buffered, in the form that a selective acknowledgement lists them."""
+"""Tracks the ranges of samples that a receiver has buffered but not delivered yet.
+
+The receiver lists these ranges in its selective acknowledgements, so that the sender does not retransmit them.
+"""
 
 from __future__ import annotations
 
@@ -8,7 +11,7 @@ from forebay.protocols.conduit.wire.messages import MAX_HELD_RANGES
 
 
 class HeldRanges:
-    """Disjoint ranges of offsets from the next sample to deliver."""
+    """The samples that a receiver has buffered, as disjoint ranges of offsets from the next sample to deliver."""
 
     __slots__ = ("_firsts", "_origin", "_stops")
 
@@ -18,7 +21,10 @@ class HeldRanges:
         self._stops: list[int] = []
 
     def add(self, offset: int) -> None:
-        """Add an offset that is not in any range."""
+        """Record a newly buffered sample.
+
+        `offset` is its distance from the next sample to deliver, and must not have been added before.
+        """
         firsts, stops, number = self._firsts, self._stops, self._origin + offset
         at = bisect_right(firsts, number)
         if not at or stops[at - 1] != number:
@@ -30,13 +36,20 @@ class HeldRanges:
             del firsts[at], stops[at - 1]
 
     def advance(self, count: int) -> None:
-        """Move the origin behind `count` delivered samples."""
+        """Record that the next `count` samples were delivered.
+
+        Offsets count from the next sample to deliver, so the offsets of all buffered samples decrease by `count`.
+        """
         self._origin += count
         done = bisect_right(self._stops, self._origin)
         del self._firsts[:done], self._stops[:done]
 
     def listed(self) -> tuple[tuple[int, int], ...]:
-        """Return the ranges. Of too many, return those that retransmissions and new samples change: both ends."""
+        """Return the ranges of buffered samples to list in a selective acknowledgement.
+
+        If there are more than `MAX_HELD_RANGES`, the middle ones are left out. The ranges at both ends matter most:
+        retransmissions change the first ones, and new samples change the last ones.
+        """
         ranges, origin, half = list(zip(self._firsts, self._stops, strict=True)), self._origin, MAX_HELD_RANGES // 2
         del ranges[half:-half]
         return tuple((max(first - origin, 0), stop - origin) for first, stop in ranges)

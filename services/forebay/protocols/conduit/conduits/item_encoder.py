@@ -16,13 +16,19 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.wire.messages import BatchData, ConduitClose, Declare, Migrate, Pull, Query, Reply
 
     Unnumbered: TypeAlias = BatchData | ConduitClose | Data | Declare | Migrate | Pull | Query | Reply | WriteData
-    """A message whose sequence number is a placeholder."""
+    """The type of a message that has yet to be given its sequence number.
+
+    The encoder assigns the number when it writes the message to a channel.
+    """
 
 T_contra = TypeVar("T_contra", contravariant=True)
 
 
 class ItemEncoder(Protocol[T_contra]):
-    """Encodes one kind of item. The output for an item must be the same each time, except for the sequence number."""
+    """Turns items that are written to a channel, such as sample payloads, into encoded wire messages.
+
+    Encoding the same item twice must give the same bytes, except for the sequence number.
+    """
 
     def encode(self, first: int, numbers: SequenceSpace, items: Sequence[T_contra]) -> list[bytes]:
         """Return one message per item, numbered from the unwrapped number `first`."""
@@ -33,12 +39,15 @@ class ItemEncoder(Protocol[T_contra]):
         ...
 
     def message(self, item: T_contra) -> Data | WriteData | None:
-        """Return an item as an unnumbered sample, or None if it cannot be fragmented."""
+        """Return `item` as a sample message that can be split into fragments, or None if it cannot be split.
+
+        The message has no sequence number yet.
+        """
         ...
 
 
 class SampleEncoder:
-    """Encodes payloads of one resource or selection as SDATA."""
+    """Encodes the payloads of one resource or selection as sample (SDATA) messages."""
 
     __slots__ = ("_overhead", "_reliable", "_rid")
 
@@ -62,7 +71,7 @@ class SampleEncoder:
 
 
 class MessageEncoder:
-    """Encodes messages that lack only their sequence number."""
+    """Encodes ready-made protocol messages, such as declarations, and assigns their sequence numbers."""
 
     __slots__ = ()
 
@@ -77,7 +86,7 @@ class MessageEncoder:
 
 
 MESSAGE_ENCODER = MessageEncoder()
-"""Shared instance; the class has no state."""
+"""The shared `MessageEncoder`, which has no state."""
 
 
 def _encoded(message: Unnumbered, number: int) -> bytes:

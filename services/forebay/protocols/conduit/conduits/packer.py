@@ -13,20 +13,23 @@ if TYPE_CHECKING:
 
 
 class Packer:
-    """The open datagram of one conduit's unreliable samples, and its completed datagrams.
+    """Packs one channel's unreliable samples into datagrams, and keeps full datagrams until they are sent.
 
-    A datagram holds messages of one conduit only and starts with its marker, so it does not matter whether a receiver
-    applies a marker to one message or to all that follow.
+    A datagram has messages of one channel only, and starts with that channel's marker. Channels are not mixed because a
+    receiver may apply a marker either to the next message only or to the rest of the datagram.
     """
 
     __slots__ = ("_budget", "_marker", "_mtu", "_parts", "_sent_at", "_size", "due", "full")
 
     def __init__(self, marker: bytes, mtu: int, budget: float) -> None:
-        """`budget` is in seconds."""
+        """Create a packer, which combines samples into datagrams of up to `mtu` bytes.
+
+        A sample waits at most `budget` seconds for more samples to fill its datagram.
+        """
         self.full: list[bytes] = []
         """Completed datagrams, which the sender removes."""
         self.due = inf
-        """Time at which the open datagram must be sent."""
+        """Time at which the partly filled datagram must be sent, or infinity if there is none."""
         self._marker = marker
         self._mtu = mtu
         self._budget = budget
@@ -40,9 +43,10 @@ class Packer:
         return not self._parts and not self.full
 
     def add(self, messages: Sequence[bytes], now: float, flight_time: float = inf) -> None:
-        """Add messages, and complete each datagram that is full.
+        """Add encoded messages to the current datagram, and start a new datagram whenever one is full.
 
-        The rest waits until the previous datagram is `flight_time` old, or for the whole budget if that is infinite.
+        A partly filled datagram waits for more messages. It becomes due `flight_time` seconds after the previous
+        datagram was sent, or when it has waited for the maximum batching delay, whichever comes first.
         """
         for message in messages:
             if self._size + len(message) > self._mtu:
@@ -57,7 +61,7 @@ class Packer:
         self.expire(now)
 
     def expire(self, now: float) -> None:
-        """Complete the open datagram if it is due."""
+        """Make the partly filled datagram ready to send if its samples may not wait any longer."""
         if now >= self.due:
             self.close()
             self._sent_at = now
@@ -70,7 +74,10 @@ class Packer:
 
 
 def with_ack_request(sample: bytes) -> bytes:
-    """Return a reliable sample with the flag set that requests an immediate acknowledgement."""
+    """Return a reliable sample with the flag set that requests an immediate acknowledgement.
+
+    A MIGRATE message is returned unchanged.
+    """
     kind = sample[0] & header.ID_MASK
     if kind == header.MIGRATE:
         return sample
@@ -79,7 +86,10 @@ def with_ack_request(sample: bytes) -> bytes:
 
 
 def _behind_marker(fragment: bytes) -> int:
-    """Return the offset of the message after a fragment marker, which holds two integers."""
+    """Return the byte offset at which the sample message begins in an encoded fragment.
+
+    The fragment header before it consists of one byte and two variable-length integers.
+    """
     at = 1
     for _ in range(2):
         while fragment[at] & MORE:

@@ -1,4 +1,4 @@
-"""The conduits that carry a publisher's samples, and receipts for what it has written to them."""
+"""Tracks which outgoing channels carry a publisher's samples, and whether they are acknowledged."""
 
 from __future__ import annotations
 
@@ -18,76 +18,105 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.conduits.writer import ConduitWriter
 
 MAX_HELD = 1024
-"""Maximum writes waiting for a publisher's route. Further writes raise an error."""
+"""Maximum number of writes that are queued for a publisher which cannot send yet.
+
+For example, the publisher may be waiting for its resource ID. Further writes raise an error.
+"""
 
 
 class HeldWrite(NamedTuple):
-    """A write that is waiting for its publisher's route."""
+    """A write that is queued because its publisher cannot send yet.
+
+    The publisher may be waiting for one of these:
+
+    - The peers agree on the numeric ID of its resource.
+    - A new subscriber receives earlier declarations or retained samples.
+    - A local subscriber makes room in its queue.
+    - Its earlier samples are acknowledged, so that it can move to other channels.
+    """
 
     write: Write
     samples: Sequence[bytes]
 
 
 class WriteCapacity(NamedTuple):
-    """What a publisher can write without waiting. Each sample counts with `HEADER_BYTES`."""
+    """How many samples and bytes a publisher can write without waiting. Each sample's size includes `HEADER_BYTES`."""
 
     samples: int = 0
     nbytes: int = 0
     largest: int = 0
-    """Maximum payload size."""
+    """Maximum payload size, in bytes, of a single sample that fits into this capacity."""
 
 
 class PublisherRoute:
-    """The conduits that a publisher currently uses, and the writes held while they change.
+    """The channels that a publisher currently sends on, and the writes that wait while it changes them.
 
-    There is no ordering between conduits. To deliver samples once and in order, a publisher therefore moves a
-    subscriber to another conduit only after it has acknowledged everything sent on the previous one.
+    Samples on different channels can overtake each other. So before a publisher moves a subscriber to another channel,
+    it waits until that subscriber has acknowledged everything on the old channel. This keeps samples in order and
+    avoids duplicates.
     """
 
     __slots__ = ("_marks", "_subscriptions", "fan_out", "former", "held", "joined_at", "key", "last")
 
     def __init__(self) -> None:
         self.fan_out: FanOut | None = None
-        """The writers last used."""
+        """The object that writes the publisher's samples to its current outgoing channels, if it has any."""
         self.former: dict[Barrier, int] = {}
-        """The samples in flight to peers that no longer subscribe, and the position at which they end."""
+        """Tracks samples that are still unacknowledged on channels which the publisher no longer uses.
+
+        Each key is a `Barrier` that tells when those samples are acknowledged. Its value is the index of the first
+        sample that the publisher wrote after it left those channels.
+        """
         self.key: object = None
-        """What `fan_out` was derived from."""
+        """A snapshot of the subscribers and other inputs from which the current channels were chosen.
+
+        The channels are chosen again when a new snapshot differs from this one.
+        """
         self.held: deque[HeldWrite] = deque()
         self.last: Write | None = None
-        """The latest write to `fan_out`."""
+        """The publisher's latest write on its current channels."""
         self.joined_at = 0
-        """The position of the first sample that the newest subscriber gets."""
+        """The index of the first sample that the newest subscriber receives."""
         self._subscriptions: frozenset[int] = frozenset()
         self._marks: dict[ConduitWriter, int] = {}
 
     @property
     def waiting(self) -> Write | None:
-        """The latest write, if it still waits for the route or for window space."""
+        """The publisher's latest write if some of its samples are still waiting, or else None.
+
+        They wait either for the publisher to become ready to send, or for space in a transmit window.
+        """
         write = self.held[-1].write if self.held else self.last
         return write if write and write.pending else None
 
     def suspended_conduits(self) -> list[TransmitConduit]:
-        """Return the conduits that may hold samples for a suspended peer."""
-        conduits = [each.conduit for each in self.fan_out.writers] if self.fan_out else []
-        conduits += [conduit for each in self.former for conduit in each.conduits]
-        return [each for each in conduits if each.suspended_members]
+        """Return the publisher's current and former channels that have a receiver with a suspended session."""
+        conduits = [writer.conduit for writer in self.fan_out.writers] if self.fan_out else []
+        conduits += [conduit for barrier in self.former for conduit in barrier.conduits]
+        return [conduit for conduit in conduits if conduit.suspended_members]
 
     def note_subscribers(self, subscriptions: frozenset[int], position: int) -> None:
-        """Record the subscriptions that get the samples from a position onwards."""
+        """Record which subscriptions currently receive the publisher's samples.
+
+        `position` is the index of the publisher's next sample. If any subscription is new, it is stored in `joined_at`.
+        """
         if subscriptions is not self._subscriptions:
             if not subscriptions <= self._subscriptions:
                 self.joined_at = position
             self._subscriptions = subscriptions
 
     def used(self, write: Write | None) -> None:
-        """Record a write on the current conduits."""
+        """Record `write` as the publisher's latest write on its current channels."""
         self.last = write or self.last
         if self._marks:
             self._marks.clear()
 
     def switch(self, new: FanOut, key: object) -> bool:
-        """Switch to `new` and return True, unless a subscriber that moves has not acknowledged earlier samples."""
+        """Switch the publisher to the outgoing channels of `new`, and return whether that was done.
+
+        The switch is refused while a subscribing peer has unacknowledged samples on a channel that would no longer be
+        used. Nothing changes in that case.
+        """
         old = self.fan_out
         if old:
             staying = set(old.origin.peers).intersection(new.origin.peers)
@@ -102,7 +131,7 @@ class PublisherRoute:
 
     def _retire(self, publisher: Publisher, writers: set[ConduitWriter]) -> None:
         is_waiting = self.last is not None and self.last.pending
-        carrying = [each for each in writers if is_waiting or each.conduit.origins.includes(publisher)]
+        carrying = [writer for writer in writers if is_waiting or writer.conduit.origins.includes(publisher)]
         self.former[Barrier(carrying)] = publisher.position
         self.former = {barrier: end for barrier, end in self.former.items() if not barrier.passed()}
 
@@ -120,14 +149,18 @@ class PublisherRoute:
 
 
 class Receipt:
-    """The outcome of the samples that a publisher has written when the receipt is created."""
+    """Tracks the acknowledgement of the samples that a publisher had written when the receipt was created."""
 
     __slots__ = ("_lost_before", "_lost_waiting", "_peers", "_positions", "_publisher", "_route", "_since", "_waiting")
 
     def __init__(self, publisher: Publisher, route: PublisherRoute, since: int | None = None) -> None:
-        """From the position `since`, it also waits for former subscribers, who alone know what they took.
+        """Create a receipt, which tells when all that the publisher has written so far is acknowledged.
 
-        It always waits for those that are closing, whose samples may be lost.
+        The receipt waits for the peers that currently subscribe. It also waits for two kinds of former subscribers:
+
+        - Peers that were sent samples from the index `since` onward. Only their acknowledgements tell which of those
+          samples they received before they unsubscribed.
+        - Peers that are shutting down, because they may yet report samples as lost.
         """
         self._since = inf if since is None else since
         self._publisher = publisher
@@ -141,28 +174,37 @@ class Receipt:
 
     @property
     def settled(self) -> bool:
-        """Whether every subscriber has acknowledged the samples or lost its session."""
+        """Whether the wait for these published samples is over.
+
+        It is over once every subscribing peer has acknowledged them or lost its session.
+        """
         return self.obstacle() is None
 
     def obstacle(self) -> Obstacle | None:
-        """Return what to wait for next, or None if the receipt is settled."""
+        """Return an object to wait on until the tracked samples are acknowledged or lost.
+
+        Return None if they already are.
+        """
         positions = self._locate()
         if positions is None:
             return self._waiting.obstacle() if self._waiting else None
         for conduit, end in positions:
             if conduit.window.base < end and conduit.members:
                 return Obstacle(conduit.waiters, end)
-        return next(filter(None, (each.obstacle() for each in self._former())), None)
+        return next(filter(None, (barrier.obstacle() for barrier in self._former())), None)
 
     def connected_obstacle(self) -> Obstacle | None:
-        """Like `obstacle`, but do not wait for the acknowledgements of suspended peers."""
+        """Return an object to wait on until the connected peers acknowledge the tracked samples.
+
+        Return None if they already have. Peers that are temporarily unreachable (suspended) are ignored.
+        """
         positions = self._locate()
         if positions is None:
             return self._waiting.obstacle() if self._waiting else None
         for conduit, end in positions:
             if obstacle := conduit.connected_obstacle(end):
                 return obstacle
-        return next(filter(None, (each.connected_obstacle() for each in self._former())), None)
+        return next(filter(None, (barrier.connected_obstacle() for barrier in self._former())), None)
 
     def _former(self) -> list[Barrier]:
         former = self._route.former.items()
@@ -177,11 +219,17 @@ class Receipt:
         )
 
     def _locate(self) -> list[tuple[TransmitConduit, int]] | None:
-        """Return where the samples end on each conduit, or None while some of them are not in a window yet."""
+        """Find where the tracked samples end on each outgoing channel.
+
+        Return pairs of a channel and the sequence number after the last such sample. Return None while some of the
+        samples are still waiting to enter a transmit window.
+        """
         if self._positions is None:
             self._lost_waiting = self._publisher.lost > self._lost_before
             if self._waiting is None or not self._waiting.pending:
                 fan_out = self._route.fan_out
                 self._peers = fan_out.origin.peers if fan_out else ()
-                self._positions = [(each.conduit, each.conduit.end) for each in fan_out.writers] if fan_out else []
+                self._positions = (
+                    [(writer.conduit, writer.conduit.end) for writer in fan_out.writers] if fan_out else []
+                )
         return self._positions

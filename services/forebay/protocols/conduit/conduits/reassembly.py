@@ -18,7 +18,10 @@ if TYPE_CHECKING:
 
 
 MAX_LOSSES = 1024
-"""Maximum losses waiting to be reported. Beyond it the oldest are only counted."""
+"""Maximum number of reports about incomplete fragmented samples that wait to be passed on.
+
+Beyond it, the oldest report is dropped, but its sample is still counted as lost.
+"""
 
 
 class SampleLoss(NamedTuple):
@@ -34,7 +37,10 @@ class SampleLoss(NamedTuple):
 
 
 class _Channel:
-    """Reassembly state of the reliable or unreliable channel of one conduit."""
+    """The partly reassembled sample of one incoming channel, and the memory reserved for it.
+
+    A channel has one such object for reliable samples and another for unreliable ones.
+    """
 
     __slots__ = ("heard", "nbytes", "reassembler")
 
@@ -47,9 +53,10 @@ class _Channel:
 
 
 class Reassembly:
-    """Reassembly for all channels of one peer. Thread-safe.
+    """Reassembles the fragmented samples that one peer sends, on all of its channels. Thread-safe.
 
-    Memory for a whole sample is reserved on its first fragment, so that two partial samples cannot deadlock.
+    The memory for a whole sample is reserved when its first fragment arrives. Otherwise two partial samples could use
+    up the memory limit together, and neither could be completed.
     """
 
     def __init__(
@@ -60,7 +67,7 @@ class Reassembly:
         seconds: float,
         on_loss: Callable[[SampleLoss], None],
     ) -> None:
-        """`largest` limits one sample and `nbytes` all samples together.
+        """Create the state for one peer. `largest` limits one sample, and `nbytes` all samples together.
 
         `seconds` is the timeout for the next fragment of an unreliable sample.
         """
@@ -88,25 +95,32 @@ class Reassembly:
             return True, sample
 
     def inner_left(self, previous: Fragment) -> int:
-        """Return how many fragments `add_inner` can add after a reliable one."""
+        """Return how many middle fragments of a reliable sample follow the fragment `previous`.
+
+        Middle fragments are all but the sample's first and last. The result is 0 if `previous` is not the most recently
+        added fragment, or if its size differs from that of the first fragment.
+        """
         with self._lock:
             channel = self._channels.get((previous.conduit, True))
             return channel.reassembler.inner_left(previous) if channel else 0
 
     def add_inner(self, conduit: int, chunks: bytes | memoryview, count: int) -> None:
-        """Add the payloads of reliable fragments that are neither the first nor the last of their sample."""
+        """Add `count` consecutive fragments to the reliable sample that is being reassembled on a channel.
+
+        `chunks` is their joined payloads. They must not include the sample's first or last fragment.
+        """
         with self._lock:
             self._channels[conduit, True].reassembler.add_inner(chunks, count)
 
     def delivered(self, fragment: Fragment) -> None:
-        """Release the sample that this fragment completed."""
+        """Free the memory of the reassembled sample that this fragment completed, now that it is delivered."""
         with self._lock:
             channel = self._channels[fragment.conduit, fragment.reliable]
             channel.reassembler.delivered()
             channel.nbytes = 0
 
     def interrupted(self, conduit: int, *, reliable: bool) -> None:
-        """Abandon a channel's partial sample, because another message arrived on the channel."""
+        """Discard a channel's partly reassembled sample, because another message came between its fragments."""
         with self._lock:
             channel = self._channels.get((conduit, reliable))
             if channel and channel.reassembler.busy:
@@ -114,7 +128,7 @@ class Reassembly:
                 channel.nbytes = 0
 
     def end(self) -> None:
-        """Abandon all partial samples."""
+        """Discard all of this peer's samples for which only some fragments have arrived."""
         with self._lock:
             for channel in self._channels.values():
                 channel.reassembler.interrupted()
@@ -127,7 +141,7 @@ class Reassembly:
                 channel.nbytes = 0
 
     def due(self) -> float:
-        """Return the time at which `expire` next has work."""
+        """Return the time at which a partly received unreliable sample next times out. Call `expire` at that time."""
         with self._lock:
             return min((due for _, due in self._dues()), default=inf)
 
@@ -147,9 +161,12 @@ class Reassembly:
         return channel
 
     def _reserve_memory(self, channel: _Channel, fragment: Fragment) -> bool:
-        """Reserve memory for a sample and return whether it fits. An oversized sample is abandoned right afterwards."""
+        """Reserve memory for the whole sample that a fragment begins, and return whether there was enough.
+
+        At most the maximum sample size is reserved, because a larger sample is abandoned right after this call.
+        """
         size = min(fragment.total * len(fragment.chunk.payload), self._largest)
-        others = sum(each.nbytes for each in self._channels.values()) - channel.nbytes
+        others = sum(other.nbytes for other in self._channels.values()) - channel.nbytes
         if others + size > self._nbytes:
             return False
         channel.nbytes = size
@@ -157,20 +174,23 @@ class Reassembly:
 
 
 class ReassemblyManager:
-    """Reassembly for all peers."""
+    """Reassembles incoming fragments into samples, with separate state and a memory limit for each peer."""
 
     def __init__(self, settings: NodeSettings) -> None:
         self.broken = 0
         """Number of samples that could not be completed."""
         self.losses: deque[SampleLoss] = deque(maxlen=MAX_LOSSES)
-        """Losses that housekeeping has not reported yet."""
+        """Lost samples that the node's periodic housekeeping has not reported yet."""
         self._settings = settings
         self._peers: dict[Peer, Reassembly] = {}
         self._timed: dict[Peer, Reassembly] = {}
-        """Those that may have a partial unreliable sample."""
+        """The peers that may have a partial unreliable sample, which can time out."""
 
     def add(self, peer: Peer, fragment: Fragment, now: float) -> tuple[bool, Data | WriteData | None]:
-        """Call `Reassembly.add`. Without memory, an unreliable sample is lost and a reliable one is retransmitted."""
+        """Add a peer's fragment. Return whether memory was available, and the sample if it is now complete.
+
+        Without memory, an unreliable sample is lost and a reliable one is retransmitted.
+        """
         reassembly = self.of(peer)
         accepted, sample = reassembly.add(fragment, peer.bits(fragment.conduit) or self._settings.number_bits, now)
         if not fragment.reliable:
@@ -182,15 +202,18 @@ class ReassemblyManager:
         return accepted, sample
 
     def of(self, peer: Peer) -> Reassembly:
-        """Return a peer's reassembly, which is created on first use."""
+        """Return a peer's state for reassembling fragments, which is created on first use."""
         return self._peers.get(peer) or self._reassembly(peer)
 
     def delivered(self, peer: Peer, fragment: Fragment) -> None:
-        """Release the sample that this fragment completed."""
+        """Free the memory of a reassembled sample after it has been delivered.
+
+        `fragment` is the sample's last fragment.
+        """
         self._peers[peer].delivered(fragment)
 
     def interrupted(self, peer: Peer, conduit: int, *, reliable: bool) -> None:
-        """Abandon a channel's partial sample, because another message arrived on the channel."""
+        """Discard a peer's partly reassembled sample, because another message came between its fragments."""
         if self._peers and (reassembly := self._peers.get(peer)) is not None:
             reassembly.interrupted(conduit, reliable=reliable)
 
@@ -209,10 +232,13 @@ class ReassemblyManager:
                 self._timed[peer] = reassembly
 
     def due(self) -> float:
-        """Return the time at which `housekeep` next has work or losses must be reported."""
+        """Return the time at which a partly received sample next times out.
+
+        If lost samples are waiting to be reported, return minus infinity, which means now.
+        """
         if self.losses:
             return -inf
-        return min(each.due() for each in timed) if (timed := list(self._timed.values())) else inf
+        return min(reassembly.due() for reassembly in timed) if (timed := list(self._timed.values())) else inf
 
     def _reassembly(self, peer: Peer) -> Reassembly:
         settings = self._settings

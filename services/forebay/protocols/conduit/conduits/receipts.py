@@ -1,4 +1,8 @@
-"""The outcome of reliable samples. Only an acknowledgement confirms a sample; the end of a session does not."""
+"""Tracks which publisher wrote each unacknowledged sample, to report discards and losses to it.
+
+A reliable sample counts as received only when the peer acknowledges it. If the peer's session ends first, the sample
+counts as lost.
+"""
 
 from __future__ import annotations
 
@@ -15,37 +19,50 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.conduits.publisher import Publisher
 
 MAX_FORFEITS = 256
-"""Ended sessions per conduit that receipts can still detect."""
+"""Maximum number of loss records that a channel keeps.
+
+Each record says which samples a departing subscriber has missed.
+"""
 
 
 class DeliveryLoss(NamedTuple):
-    """Reliable samples that a subscriber had not taken when it closed or its session ended. Some may have arrived."""
+    """Reliable samples that a subscriber had not confirmed when it closed or its session ended.
+
+    Some may have arrived.
+    """
 
     publisher: int | None
     """The publisher's number; None if the samples were written by URI, or if it has been removed."""
     uri: str
-    """Empty if the resource is known by ID only."""
+    """The URI of the lost samples, or empty if only the numeric ID of their resource is known."""
     peer_id: bytes
     count: int  # type: ignore[assignment]
     reason: str
 
 
 class Origin(NamedTuple):
-    """Who wrote samples, and for whom."""
+    """The source and the destinations of some outgoing samples.
+
+    The source is their publisher, or just a URI if they were written without a publisher. The destinations are the
+    subscribing peers.
+    """
 
     publisher: Publisher | None
     uri: str
     peers: tuple[int, ...]
-    """Slot indexes of the subscribers."""
+    """The subscribing peers, as their indexes in the peer table."""
     tally: DiscardTally | None = None
-    """None if a buffer takes the samples, so that discards do not matter."""
+    """Collects the receiving nodes' reports of which samples they discarded. It is None if that is not tracked."""
 
     def has_unmatched(self, first: int, stop: int) -> bool:
-        """Return whether any sample in a range of positions is unmatched."""
+        """Return whether any sample in a range of the publisher's sample indexes reached no subscriber."""
         return bool(self.publisher and self.publisher.unmatched.within(first, stop))
 
     def withhold(self, peers: Iterable[int], first: int, stop: int) -> None:
-        """Count a range of positions as discarded by peers to which it will not be sent."""
+        """Record that the samples from index `first` up to `stop` will not be sent to these peers.
+
+        The samples are counted as if those peers had reported them as discarded.
+        """
         if self.tally:
             for peer in set(peers).intersection(self.peers):
                 self.tally.add(peer, first, stop)
@@ -59,21 +76,27 @@ class _Run:
     fragmented: bool
     """Whether the sequence numbers are the fragments of one sample, rather than one sample each."""
     position: int
-    """The position of the first sample among those of its publisher."""
+    """The index of the first sample in this range among all samples that its publisher has written."""
 
 
 class OriginLog:
-    """The origins of the samples in one transmit window."""
+    """Records which publisher wrote each sample in a transmit window, and for which peers."""
 
     __slots__ = ("_runs", "forfeited")
 
     def __init__(self) -> None:
         self.forfeited: deque[tuple[int, int, int]] = deque(maxlen=MAX_FORFEITS)
-        """The slot index of each subscriber that left or is closing, and the numbers that it did not take."""
+        """The samples lost by subscribers that left or are shutting down.
+
+        Each entry is a peer index, and the start and end of the sequence numbers that the peer missed.
+        """
         self._runs: deque[_Run] = deque()
 
     def add(self, origin: Origin, first: int, stop: int, position: int = 0, *, fragmented: bool = False) -> None:
-        """Record the origin of a range of sequence numbers, and the position of its first sample."""
+        """Record which publisher wrote a range of sequence numbers.
+
+        `position` is the publisher's index of the first sample.
+        """
         last = self._runs[-1] if self._runs else None
         if (
             last
@@ -87,12 +110,15 @@ class OriginLog:
             self._runs.append(_Run(first, stop, origin, fragmented, position))
 
     def discard(self, peer: int, first: int, stop: int) -> None:
-        """Record that a peer, or `LOCAL`, had no subscriber for a range of sequence numbers."""
+        """Record that a peer, or this node (`LOCAL`), had no subscriber for a range of sequence numbers."""
         for _, tally, positions in self._tallied(peer, first, stop):
             tally.add(peer, *positions)
 
     def give_up(self, peer: int, first: int, stop: int) -> Counter[Origin]:
-        """Like `discard`, for a closing peer. Return how many samples each origin loses."""
+        """Record that a closing peer abandoned a range of sequence numbers.
+
+        Return the lost samples of each publisher.
+        """
         lost: Counter[Origin] = Counter()
         for origin, tally, positions in self._tallied(peer, first, stop):
             if count := tally.give_up(peer, *positions):
@@ -102,7 +128,12 @@ class OriginLog:
         return lost
 
     def _tallied(self, peer: int, first: int, stop: int) -> Iterator[tuple[Origin, DiscardTally, Range]]:
-        """Yield the origins and positions of the samples for a peer in a range of sequence numbers."""
+        """Find out which publishers wrote the samples that a peer was sent under some sequence numbers.
+
+        For each group of consecutive samples between `first` and `stop`, yield its `Origin`, that origin's
+        `DiscardTally`, and the range of the samples in the publisher's own numbering. Origins that do not track
+        discards are skipped.
+        """
         for run in self._runs:
             if run.first >= stop:
                 break
@@ -116,7 +147,11 @@ class OriginLog:
                 yield run.origin, tally, (run.position, run.position + 1)
 
     def unacknowledged(self, peer: int, acked: int, publisher: Publisher) -> Iterator[tuple[Origin, Range]]:
-        """Yield the origins and positions of a publisher's samples for a peer, from `acked` onwards."""
+        """Yield the ranges of a publisher's samples that a peer has not acknowledged, each with its `Origin`.
+
+        `acked` is the first sequence number that the peer has not acknowledged. The ranges are indexes among all
+        samples of the publisher.
+        """
         for run in tuple(self._runs):
             if run.stop > acked and run.origin.publisher is publisher and peer in run.origin.peers:
                 offset = run.position - run.first
@@ -124,16 +159,23 @@ class OriginLog:
                 yield run.origin, (run.position, run.position + 1) if run.fragmented else samples
 
     def includes(self, publisher: Publisher) -> bool:
-        """Return whether any of the samples is from a publisher."""
+        """Return whether the transmit window contains any sample that `publisher` has written."""
         return any(run.origin.publisher is publisher for run in tuple(self._runs))
 
     def release(self, base: int) -> None:
-        """Forget the samples before `base`."""
+        """Forget who wrote the samples with sequence numbers below `base`.
+
+        Those samples have left the transmit window.
+        """
         while self._runs and self._runs[0].stop <= base:
             self._runs.popleft()
 
     def forfeit(self, peer: int, acked: int) -> Counter[Origin]:
-        """Return how many of the samples for a peer, from `acked` onwards, each origin loses."""
+        """Count the samples that a departing peer has not acknowledged as lost.
+
+        They start at the sequence number `acked`. Return the number of lost samples for each source, which is a
+        publisher or a URI.
+        """
         lost: Counter[Origin] = Counter()
         for run in self._runs:
             if run.stop > acked and peer in run.origin.peers:
@@ -143,7 +185,12 @@ class OriginLog:
         return lost
 
     def _note_forfeit(self, peer: int, first: int) -> None:
-        """A closing peer gives up its samples in many steps, which must not push the first ones out."""
+        """Record that a peer will never acknowledge the samples from the sequence number `first` onward.
+
+        If the latest record is for the same peer and reaches `first`, it is extended. A peer that is shutting down
+        gives up its samples in many small steps. A separate record for each step could push its first one out of the
+        bounded list.
+        """
         if self.forfeited:
             last_peer, last_first, last_stop = self.forfeited[-1]
             if last_peer == peer and last_first <= first <= last_stop:

@@ -25,13 +25,23 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.wire.messages import Acknowledgement
 
 MASK_BITS = 32
-"""Maximum samples that one retransmission request names in addition to the first."""
+"""Maximum number of samples that one retransmission request names in addition to the first."""
 RESYNC_AFTER_SYNCHS = 5
-"""Consecutive SYNCHs that must contradict the receiver's state before it resynchronizes."""
+"""Number of consecutive mismatches after which a receiver adopts the sender's sequence numbers.
+
+A mismatch is a status message (SYNCH) from the sender whose numbers contradict what has been received.
+"""
 RESYNC_AFTER_SECONDS = 0.5
-"""Minimum time that those SYNCHs must span: longer than any datagram stays in the network."""
+"""Minimum seconds of mismatches after which a receiver adopts the sender's sequence numbers.
+
+A mismatch is a status message (SYNCH) from the sender whose numbers contradict what has been received. No datagram
+stays in the network this long, so a delayed SYNCH cannot trigger the change.
+"""
 DECLARE_BYTES = GROWN_WINDOW_BYTES // DEFAULT_REORDER_SAMPLES
-"""Size that a DECLARE counts as in the reorder buffer."""
+"""The size in bytes that is assumed for a DECLARE message in the buffer of out-of-order messages.
+
+It counts against the byte limit of that buffer.
+"""
 
 
 class Numbered(Protocol):
@@ -47,20 +57,23 @@ T = TypeVar("T", bound=Numbered)
 
 
 class AckReply(NamedTuple):
-    """Content of an ACKNACK."""
+    """The content of an acknowledgement (ACKNACK), which may also request retransmissions."""
 
     number: int
     """First sequence number not received."""
     mask: int | None
-    """Requests `number`, and number + 1 + i for each set bit i. None requests nothing."""
+    """Bitmap of the requested samples: `number`, and `number + 1 + i` for each set bit i. None requests nothing."""
 
 
 class ReceiveConduit:
-    """Delivers reliable samples once and in order, and unreliable samples at most once and never out of order.
+    """The receiving end of one channel from one peer, which orders samples and removes duplicates.
 
-    Samples that arrive after a gap are buffered. A sample counts as received only after `accept`, so one that a
-    subscriber refuses is retransmitted. Hold `busy` while processing samples; a thread that finds it held treats its
-    samples as lost. Sequence numbers are wrapped, as on the wire.
+    Reliable samples are delivered once and in order. Those that arrive after a gap are buffered until the gap is
+    filled. A sample is acknowledged only after `accept` is called for it, so a sample that a subscriber refuses is
+    offered again later. Unreliable samples are delivered at most once, and are dropped if a newer one came first.
+
+    Hold the lock `busy` while processing samples. A thread that cannot get the lock drops its samples, as if the
+    network had lost them. Sequence numbers wrap around here, as they do on the wire.
     """
 
     __slots__ = (
@@ -97,34 +110,57 @@ class ReceiveConduit:
     def __init__(
         self, numbers: SequenceSpace, max_held: int, round_trip: float, max_bytes: int = GROWN_WINDOW_BYTES
     ) -> None:
-        """`max_held` and `max_bytes` limit the reorder buffer; `round_trip` is in seconds."""
+        """Create the receiving end of a channel.
+
+        At most `max_held` samples and `max_bytes` bytes are buffered while an earlier sample is missing. `round_trip`
+        is the minimum number of seconds between two requests to retransmit the same sample.
+        """
         self.busy = Lock()
         self.synched = False
-        """Whether a SYNCH has announced the first sequence number. Samples are ignored until then."""
+        """Whether the sender has announced its first sequence number with a SYNCH.
+
+        Reliable samples are ignored until then.
+        """
         self.expected = 0
         """Sequence number of the next sample to deliver."""
         self.known = 0
-        """Sequence number after the last one that the sender is known to have sent."""
+        """The sequence number that the sender will use next, as far as this receiver knows.
+
+        Any earlier number that has not arrived is missing.
+        """
         self.lost = 0
         """Samples that never arrived and that the sender no longer has."""
         self.resynchronized = 0
         """Number of resynchronizations."""
         self.refused = False
-        """Whether a subscriber refused the expected sample."""
+        """Whether delivery on this channel is stalled because a local subscriber refused the next sample."""
         self.taken: set[int] = set()
-        """Subscriptions that already received the expected sample before another one refused it."""
+        """The numbers of the subscriptions that have already received the next sample to deliver.
+
+        When one subscription refuses a sample, the sample is offered again later. These subscriptions are then skipped.
+        """
         self.part = 0
-        """Samples of the expected batch that were delivered before a subscriber refused one."""
+        """Number of samples that were already delivered from a partly delivered batch message.
+
+        If a subscriber refuses a sample in the middle of a batch, delivery later continues at this offset.
+        """
         self.closed = False
         """Whether the sender has closed the conduit."""
         self.nack_due = inf
         """Time at which to send a delayed retransmission request."""
         self.discarded: RangeSet | None = None
-        """The samples that no subscriber took, numbered like `_accepted`, until the sender is known to have heard."""
+        """The ranges of samples that arrived on this channel, but that no local subscriber received.
+
+        Acknowledgements list these ranges, to tell the sender. A range is repeated until the sender is known to have
+        seen it.
+        """
         self.has_given_up = False
-        """Whether the closing node has discarded samples that were for a subscriber. All then have flag L."""
+        """Whether this node has discarded samples at shutdown that a local subscriber had yet to accept.
+
+        From then on, this channel's acknowledgements tell the sender that the discarded samples are lost.
+        """
         self._accepted = 0
-        """Number of samples before the expected one. It does not wrap."""
+        """Total number of samples accepted so far. Unlike a sequence number, it does not wrap."""
         self._numbers = numbers
         self._max_held = max_held
         self._round_trip = round_trip
@@ -138,9 +174,12 @@ class ReceiveConduit:
         self._mismatch_since = 0.0
         self._unreliable: int | None = None
         self._seen: int | None = None
-        """Sequence number reached before the latest (re)start."""
+        """The sequence number after the last sample received before the channel was last synchronized.
+
+        It may come from the peer's previous session. It serves to skip samples that the sender repeats.
+        """
         self._started: int | None = None
-        """Sequence number at the latest (re)start."""
+        """The sequence number at which the channel was last started or resynchronized."""
 
     @property
     def missing(self) -> bool:
@@ -153,13 +192,20 @@ class ReceiveConduit:
         return self._numbers.mask
 
     def successor(self) -> ReceiveConduit:
-        """Return the state for a new session in which the sender continues its numbering, to avoid duplicates."""
+        """Return a new receiver for this channel, to be used in the peer's next session.
+
+        The new receiver remembers the last sequence number received here. If the sender continues its numbering,
+        samples that were already delivered are then skipped.
+        """
         successor = ReceiveConduit(self._numbers, self._max_held, self._round_trip, self._max_bytes)
         successor._seen = self._reached()
         return successor
 
     def forget_earlier_session(self) -> None:
-        """Undo the effect of `successor`, unless the conduit is already synchronized."""
+        """Forget which sequence number this channel had reached in the peer's previous session.
+
+        This does nothing if the sender has already announced its sequence numbers in the current session.
+        """
         if not self.synched:
             self._seen = None
 
@@ -168,7 +214,10 @@ class ReceiveConduit:
         return not self.synched or self._numbers.distance(number, self.expected) <= 0
 
     def arrive(self, samples: Sequence[T]) -> list[T]:
-        """Return the new and buffered samples that are now in order. Call `accept` after delivering them."""
+        """Take newly arrived reliable samples, and return the samples that can now be delivered in order.
+
+        Samples after a gap are buffered. Call `accept` after delivering the result.
+        """
         if not self.synched:
             return []
         expected, mask = self.expected, self._numbers.mask
@@ -187,15 +236,24 @@ class ReceiveConduit:
         return ready
 
     def continues(self, number: int) -> bool:
-        """Return whether the expected sample is the one after `number`, and none is buffered."""
+        """Return whether the channel has delivered exactly the samples up to the sequence number `number`.
+
+        The result is False if any out-of-order sample is buffered.
+        """
         return self.synched and not self._held and self.expected == (number + 1) & self._numbers.mask
 
     def arrive_in_order(self, count: int) -> None:
-        """Like `arrive`, for the next `count` samples of a conduit that `continues`."""
+        """Record that the next `count` expected samples have arrived.
+
+        This is a shortcut for `arrive`. Use it only if no earlier sample is missing and no sample is buffered.
+        """
         self._reach((self.expected + count) & self._numbers.mask)
 
     def accept(self, ready: int, accepted: int) -> None:
-        """Record that the first `accepted` of `ready` samples were delivered."""
+        """Record that the subscribers were offered the next `ready` samples, and took the first `accepted`.
+
+        The next expected sequence number advances by `accepted`.
+        """
         expected, mask = self.expected, self._numbers.mask
         if self._held:
             for number in range(expected, expected + accepted):
@@ -206,12 +264,19 @@ class ReceiveConduit:
         self.refused = accepted < ready
 
     def discard(self, first: int, stop: int) -> None:
-        """Before `accept`, record samples that no subscriber took, as offsets from the expected one."""
+        """Record a range of samples that no subscriber received. Call this before `accept`.
+
+        The range is from `first` up to `stop`. Both are offsets from the next expected sequence number.
+        """
         self.discarded = self.discarded or RangeSet()
         self.discarded.add(self._accepted + first, self._accepted + stop)
 
     def with_discards(self, ack: AckNack | SelectiveAck) -> Acknowledgement:
-        """Add the discarded samples to an acknowledgement. If not all fit, it ends before the first that does not."""
+        """Return an acknowledgement that also tells the sender which samples no subscriber received.
+
+        One message can list only `MAX_DISCARDED_RANGES` ranges of discarded samples. If there are more, the result
+        acknowledges only the samples before the first range that is left out.
+        """
         # No window reaches further back.
         self._forget_discards(self._numbers.half)
         if self.discarded is None:
@@ -225,19 +290,29 @@ class ReceiveConduit:
         return DiscardAck(ack, offsets, self.has_given_up)
 
     def _forget_discards(self, unacknowledged: int) -> None:
-        """Keep only those among this many samples before the expected one."""
+        """Stop reporting discarded samples whose acknowledgement the sender has already received.
+
+        `unacknowledged` is the number of most recent samples for which the sender still awaits an acknowledgement.
+        Discards older than those are forgotten.
+        """
         if self.discarded:
             self.discarded.forget_before(self._accepted - unacknowledged)
             if not self.discarded.ranges:
                 self.discarded = None
 
     def hold(self, refused: Sequence[Numbered]) -> None:
-        """Buffer the samples from the expected one onwards, so that they can be offered again without a resend."""
+        """Buffer samples that a subscriber has refused, to offer them again without a retransmission.
+
+        Samples outside the window or beyond the buffer's byte limit are not buffered.
+        """
         for sample in refused:
             self._buffer(sample)
 
     def fresh(self, samples: Sequence[T]) -> list[T]:
-        """Return the unreliable samples that are newer than any delivered so far."""
+        """Filter newly arrived unreliable samples, and return the ones to deliver.
+
+        Duplicates and samples that arrive after a later one are left out.
+        """
         found = []
         for sample in samples:
             last = self._unreliable
@@ -273,11 +348,14 @@ class ReceiveConduit:
     def answer(
         self, now: float, *, asked: bool = False, synch: bool = False, round_trip: float = 0.0
     ) -> AckReply | None:
-        """Return the ACKNACK to send now, if any.
+        """Return the acknowledgement to send now, including any request for missing samples, or None.
 
-        `asked` means that the sender requested one, and `synch` that a SYNCH triggered this call. A refused sample is
-        requested again only after a SYNCH, so that the sender's backoff paces the retries. A request within one round
-        trip, configured or measured, of the previous one is delayed until `nack_due`.
+        `asked` means that the sender has requested an acknowledgement. `synch` means that this call answers a SYNCH,
+        the sender's status message.
+
+        A sample that a subscriber refused is requested again only in answer to a SYNCH. The sender sends those with
+        backoff, which slows down the retries. A missing sample is not requested twice within one round trip (the longer
+        of the configured one and `round_trip`). The second request is postponed until `nack_due`.
         """
         if not self.synched:
             return None
@@ -291,7 +369,10 @@ class ReceiveConduit:
         return self._answer(self._mask(), now)
 
     def selective_answer(self, conduit: int, *, asked: bool, synch: bool = False) -> SelectiveAck | None:
-        """Return the SACK to send now: on request, or while samples are missing or refused."""
+        """Return the selective acknowledgement (SACK) to send now, or None if none is needed.
+
+        One is needed if the sender has `asked` for it, or if a sample is missing or was refused by a subscriber.
+        """
         if not self.synched or not (asked or self.missing):
             return None
         announced = max(0, self._numbers.distance(self.known, self.expected)) if synch else 0
@@ -340,9 +421,11 @@ class ReceiveConduit:
             self._ranges.add(offset)
 
     def _begin(self, number: int, base: int, *, sure: bool = False) -> None:
-        """Start at the sender's `base`, skipping anything already received.
+        """Set the next expected sequence number from the sender's status message (SYNCH).
 
-        `sure` means that the sender is known not to be beyond `number`.
+        `base` is the sender's oldest unacknowledged sample, and `number` is the next one that it will send. Receiving
+        starts at `base`, or later if samples after `base` were received before. `sure` means that the message is known
+        to be current, so the sender has sent nothing beyond `number`.
         """
         numbers, seen = self._numbers, self._reached()
         if sure and seen is not None and numbers.distance(seen, number) > 0:
@@ -362,10 +445,10 @@ class ReceiveConduit:
         return self._seen if not self.synched or self.expected == self._started else self.expected
 
     def _on_mismatch(self, number: int, base: int, now: float) -> None:
-        """Handle a SYNCH whose window does not contain the expected number, and resynchronize if that persists.
+        """Handle a sender status message (SYNCH) whose range excludes the next expected sequence number.
 
-        A single mismatch may be a delayed SYNCH. A lasting one may mean that the receiver synchronized on a SYNCH from
-        an earlier session.
+        A single such message may just have been delayed, so it changes nothing. If the mismatch persists, this receiver
+        may have taken its numbering from a message of an earlier session. It then restarts from the sender's numbers.
         """
         self._mismatches += 1
         if self._mismatches == 1:
@@ -385,7 +468,7 @@ class ReceiveConduit:
 
 
 def _size(message: Numbered | None) -> int:
-    """Return the bytes that a message counts as in the reorder buffer."""
+    """Return the size in bytes that a message counts toward the limit of the reorder buffer."""
     if isinstance(message, BatchData):
         return sum(map(len, message.payloads)) + len(message.payloads)
     if isinstance(message, Declare):

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 
 
 class MessageSink(Protocol):
-    """The declaration layer, as the receive path uses it."""
+    """What the receive path needs from the code that manages declarations, such as finding a sample's subscribers."""
 
     def recipients(self, peer: Peer, sample: Data | WriteData) -> Recipients:
         """Return the local subscribers of a sample."""
@@ -57,11 +57,14 @@ class MessageSink(Protocol):
         ...
 
     def agrees(self, peer: Peer, message: NumberedMessage) -> bool:
-        """Return whether the extras that this message needs were negotiated with the peer."""
+        """Return whether the protocol extensions that this message needs were negotiated with the peer."""
         ...
 
     def receive(self, peer: Peer, message: NumberedMessage, now: float) -> bool:
-        """Handle a message that is not a sample. Return False to have it retransmitted."""
+        """Handle a peer's message other than a sample, such as a declaration or a query.
+
+        Return False to refuse it for now, so that the peer sends it again.
+        """
         ...
 
 
@@ -75,35 +78,51 @@ class ReceiveManager:
         admits: Callable[[Guard], bool],
         report: Report = lambda *_: None,
     ) -> None:
-        """`admits` returns whether the writes that a guard names fit into the transmit windows."""
+        """Create the manager.
+
+        `admits` returns whether the writes that a subscriber will make fit into the transmit windows.
+        """
         self.ignored = 0
-        """Messages ignored because their conduit number is too high."""
+        """Number of messages ignored because their conduit number is too high."""
         self.refused = 0
-        """Samples that subscribers refused."""
+        """Number of refusals by subscribers. Reliable samples that are refused together count once."""
         self.is_closing = False
-        """Whether a refusal is final. A sender that can be told then counts the samples as lost, and moves on."""
+        """Whether this node is shutting down.
+
+        If a local subscriber then refuses a sample, the node does not offer it again. It tells the sender that the
+        sample is lost. This applies only to a sender that supports loss reports (`Extra.LOSSES`).
+        """
         self.reassembly = ReassemblyManager(settings)
         self.holds = AckHolds()
         self.withdrawals = Withdrawals()
         self.discards: deque[Discard] = deque()
-        """Discards of which the sender cannot be notified, and which housekeeping has not reported yet."""
+        """A queue of reports about received samples that no local subscriber got.
+
+        Their senders cannot be told of this, so this node has to report it itself.
+        """
         self._settings = settings
         self._declarations = declarations
         self._admits = admits
         self._report = report
         self._conduits: dict[Peer, dict[int, ReceiveConduit]] = {}
         self._earlier: dict[Hashable, dict[int, ReceiveConduit]] = {}
-        """Receive state saved from ended sessions, by `_incarnation_key`."""
+        """The state of the incoming channels of peers whose sessions have ended.
+
+        A peer that reconnects without having restarted continues its sequence numbers, so its state is used again.
+        """
         self._late: dict[tuple[Peer, int], ReceiveConduit] = {}
-        """Conduits with a delayed retransmission request."""
+        """The incoming channels that have a delayed retransmission request to send."""
 
     @property
     def lost(self) -> int:
-        """Reliable samples that peers could no longer retransmit."""
+        """Number of reliable samples on the current channels that never arrived and can no longer be retransmitted."""
         return sum(conduit.lost for conduits in list(self._conduits.values()) for conduit in list(conduits.values()))
 
     def numbered(self, peer: Peer, messages: Sequence[NumberedMessage], now: float) -> list[Acknowledgement]:
-        """Process messages of one channel of one conduit, and return the ACKNACKs to send."""
+        """Deliver a peer's sequence-numbered messages, and return the acknowledgements to send.
+
+        All the messages must be on one channel, and be either all reliable or all unreliable.
+        """
         first = messages[0]
         conduit = self._conduit(peer, first.conduit)
         if conduit is None or not conduit.busy.acquire(blocking=False):
@@ -121,7 +140,7 @@ class ReceiveManager:
         return self._answer_or_end(peer, first.conduit, conduit, now, asked=asked)
 
     def fragment_run(self, peer: Peer, run: FragmentRun, now: float) -> list[Acknowledgement]:
-        """Like `numbered`, for the fragments of a run."""
+        """Process a message with several fragments of one sample, and return the acknowledgements to send."""
         conduit = self._conduit(peer, run.conduit)
         if conduit is None or not conduit.busy.acquire(blocking=False):
             return []
@@ -142,9 +161,10 @@ class ReceiveManager:
     def continued(
         self, peer: Peer, previous: Data | Fragment, datagrams: Iterable[bytes], now: float
     ) -> tuple[int, list[Acknowledgement]]:
-        """Process the leading datagrams that only continue the stream after a reliable message, and answer them once.
+        """Process datagrams in bulk while they continue the sequence of the reliable message `previous`.
 
-        Return their number, and the ACKNACKs to send.
+        Return how many datagrams were processed, and the acknowledgements to send. The datagrams are acknowledged
+        together rather than one by one.
         """
         sample = previous.chunk if isinstance(previous, Fragment) else previous
         if not isinstance(sample, Data) or sample.prid is not None:
@@ -168,7 +188,11 @@ class ReceiveManager:
         return count, self._answer(peer, sample.conduit, conduit, now, asked=asked)
 
     def synch(self, peer: Peer, message: Synch, now: float) -> tuple[list[Acknowledgement], bool]:
-        """Process a SYNCH. Return the ACKNACKs to send, and whether it casts doubt on the session."""
+        """Process a SYNCH, the message in which a sender announces its sequence numbers.
+
+        Return the acknowledgements to send, and whether the numbers contradict what was received, so that the session
+        may be stale.
+        """
         conduit = self._conduit(peer, message.conduit)
         if conduit is None or not message.reliable or not conduit.busy.acquire(blocking=False):
             return [], False
@@ -187,7 +211,9 @@ class ReceiveManager:
     def acknowledge_all(self, peer: Peer, now: float) -> list[Acknowledgement]:
         """Return an acknowledgement for each of a peer's conduits."""
         conduits = list(self._conduits.get(peer, {}).items())
-        return [each for number, conduit in conduits for each in self._answer(peer, number, conduit, now, asked=True)]
+        return [
+            answer for number, conduit in conduits for answer in self._answer(peer, number, conduit, now, asked=True)
+        ]
 
     def housekeep(self, now: float) -> list[tuple[Peer, Acknowledgement]]:
         """Return the delayed retransmission requests that are now due."""
@@ -200,10 +226,10 @@ class ReceiveManager:
         return found
 
     def due(self) -> float:
-        """Return the time at which `housekeep` next has work."""
+        """Return the time of the receive side's next timer, such as a delayed retransmission request."""
         if self.discards:
             return -inf
-        late = min(each.nack_due for each in conduits) if (conduits := list(self._late.values())) else inf
+        late = min(conduit.nack_due for conduit in conduits) if (conduits := list(self._late.values())) else inf
         return min(late, self.reassembly.due())
 
     def remove_peer(self, peer: Peer) -> None:
@@ -243,13 +269,16 @@ class ReceiveManager:
     def _conduits_for(self, peer: Peer) -> dict[int, ReceiveConduit]:
         if peer not in self._conduits:
             # The session that this one replaces may not have been removed yet.
-            for before in [each for each in self._conduits if each.peer_id == peer.peer_id]:
+            for before in [other for other in self._conduits if other.peer_id == peer.peer_id]:
                 self._remember(before, self._conduits[before])
             self._conduits[peer] = self._earlier.pop(_incarnation_key(peer), {})
         return self._conduits[peer]
 
     def _remember(self, peer: Peer, conduits: dict[int, ReceiveConduit]) -> None:
-        """Save the multicast receive state. A peer that did not restart continues its numbering in its next session."""
+        """Save the state of a peer's incoming multicast channels when its session ends.
+
+        If the peer reconnects without having restarted, its sequence numbers continue where they stopped.
+        """
         if not conduits:
             # Keep what an earlier session left.
             return
@@ -295,9 +324,11 @@ class ReceiveManager:
     def _continue_samples(
         self, peer: Peer, conduit: ReceiveConduit, previous: Data, datagrams: Iterable[bytes]
     ) -> tuple[int, bool]:
-        """Deliver datagrams until one is refused. Return their number, and whether any asks for an answer.
+        """Deliver the datagrams that directly follow the sample `previous`, until a subscriber refuses one.
 
-        Each remains a delivery of its own, because a subscriber may write a delivery into a window that is small.
+        Return the number of datagrams processed, and whether any of them requests an acknowledgement. Each datagram is
+        passed to subscribers separately. A subscriber may republish what it gets in one write, and a larger batch might
+        not fit into its transmit window.
         """
         count, asked = 0, False
         self.holds.delivering = peer.peer_id, previous.conduit
@@ -312,7 +343,7 @@ class ReceiveManager:
                 conduit.accept(len(payloads), accepted)
                 if conduit.refused:
                     rest = enumerate(payloads[accepted:], conduit.expected)
-                    refused = [previous._replace(number=at & conduit.mask, payload=each) for at, each in rest]
+                    refused = [previous._replace(number=at & conduit.mask, payload=payload) for at, payload in rest]
                     self._keep_refused(peer, conduit, refused)
                     break
         finally:
@@ -322,7 +353,10 @@ class ReceiveManager:
     def _continue_fragments(
         self, peer: Peer, conduit: ReceiveConduit, previous: Fragment, chunk: Data, datagrams: Iterable[bytes]
     ) -> tuple[int, bool]:
-        """Like `_continue_samples`, for the fragments before the last one, which a subscriber may refuse."""
+        """Add the fragments that directly follow `previous` to their sample, except for its last fragment.
+
+        Return the number of fragments added, and whether any of them requests an acknowledgement.
+        """
         reassembly = self.reassembly.of(peer)
         inner = islice(datagrams, reassembly.inner_left(previous))
         chunks, asked = read_fragment_run(inner, previous.base, previous.total, chunk, conduit.mask)
@@ -331,7 +365,10 @@ class ReceiveManager:
         return count, asked
 
     def _receive_run(self, peer: Peer, conduit: ReceiveConduit, run: FragmentRun, now: float) -> None:
-        """Process the first and the last fragment as usual, and those between them together if they are in order."""
+        """Process a message that carries several fragments of one large sample.
+
+        If the message arrives in order, all fragments between its first and last are added in one step.
+        """
         first, inner = run.fragment(0, conduit.mask), run.length - 2
         self._deliver(peer, conduit, conduit.arrive([first]), now)
         done = 1
@@ -350,7 +387,11 @@ class ReceiveManager:
         conduit.accept(count, count)
 
     def _keep_refused(self, peer: Peer, conduit: ReceiveConduit, refused: Sequence[NumberedMessage]) -> None:
-        """Count a refusal, and buffer the messages if their sender will not repeat them."""
+        """Count a subscriber's refusal, and buffer the refused samples if the channel uses selective acks.
+
+        The sender on such a channel does not retransmit samples that are buffered here. They are offered to the
+        subscriber again from the buffer.
+        """
         self.refused += 1
         if peer.acknowledges_selectively(refused[0].conduit):
             conduit.hold(refused)
@@ -358,7 +399,10 @@ class ReceiveManager:
     def _deliver_unreliable(
         self, peer: Peer, conduit: ReceiveConduit, fresh: Sequence[NumberedMessage], now: float
     ) -> None:
-        """Deliver unreliable samples, dropping those that are refused."""
+        """Pass unreliable samples to the local subscribers.
+
+        A sample that a subscriber refuses is dropped rather than retried.
+        """
         position = 0
         while position < len(fresh):
             run = _run(fresh, position)
@@ -380,7 +424,11 @@ class ReceiveManager:
     def _deliver_samples(
         self, peer: Peer, conduit: ReceiveConduit, like: Data | WriteData, payloads: list[bytes], taken: set[int]
     ) -> int:
-        """Deliver payloads that have the resource and the channel of the sample `like`."""
+        """Pass a peer's samples to the local subscribers, and return how many of them are finished with.
+
+        The remaining samples were refused, and must be offered again later. `like` is a sample message that gives the
+        resource ID or URI of all `payloads`, and says whether they are reliable.
+        """
         subscriptions, rid, uri = self._declarations.recipients(peer, like)
         count = len(payloads)
         if peer.device and not self._declarations.allows(peer, like, uri):
@@ -434,7 +482,11 @@ class ReceiveManager:
                 return int(self._declarations.receive(peer, message, now))
 
     def _deliver_batch(self, peer: Peer, conduit: ReceiveConduit, batch: BatchData, taken: set[int], now: float) -> int:
-        """Deliver a batch. Its samples share a sequence number, so `conduit.part` tracks partial delivery."""
+        """Deliver the samples of a batch message. Return 1 if all were accepted, and otherwise 0.
+
+        The whole batch has one sequence number, so it cannot be acknowledged in part. After a refusal, `conduit.part`
+        records at which sample to continue.
+        """
         samples, position = _unpacked(batch), conduit.part if batch.reliable else 0
         while position < len(samples):
             run = _run(samples, position)
@@ -459,7 +511,10 @@ class ReceiveManager:
         return accepted
 
     def _migrate(self, peer: Peer, message: Migrate) -> bool:
-        """Accept a MIGRATE only after everything sent on the old conduit has arrived, to preserve order."""
+        """Handle a peer's announcement that it moves its traffic to another channel.
+
+        Return False while messages on the old channel are still missing, so that the new channel cannot overtake them.
+        """
         old = self._conduits[peer].get(message.old)
         if old is None or message.old == message.conduit:
             return True
@@ -470,7 +525,10 @@ class ReceiveManager:
         return True
 
     def _end(self, peer: Peer, number: int) -> None:
-        """Reset a conduit that the peer closed, so that reopening it delivers no duplicates."""
+        """Reset the receive state of a channel that the peer has closed.
+
+        The last received sequence number is kept, so that no sample is delivered twice if the peer reopens the channel.
+        """
         conduits = self._conduits.get(peer, {})
         if number in conduits:
             conduits[number] = conduits[number].successor()
@@ -478,7 +536,11 @@ class ReceiveManager:
 
 
 def _incarnation_key(peer: Peer) -> Hashable:
-    """Return what identifies a peer until it restarts. zhe has no incarnation, but usually gets another port."""
+    """Return a key that identifies a peer's process, and changes when that process restarts.
+
+    A device that runs the zhe C library does not announce restarts. Its address is used instead, because it usually
+    gets another port when it restarts.
+    """
     return peer.peer_id, peer.address if peer.remote_session is None else session_incarnation(peer.remote_session)
 
 
@@ -492,7 +554,10 @@ def _unpacked(batch: BatchData) -> Sequence[Data]:
 
 
 def _run(ready: Sequence[NumberedMessage], position: int) -> Sequence[NumberedMessage]:
-    """Return the consecutive samples of one resource from `position`, or a single message of any other kind."""
+    """Return the next group of messages that can be delivered together, starting at `ready[position]`.
+
+    A group is either consecutive samples of one resource, or a single message of another kind.
+    """
     first = ready[position]
     if not isinstance(first, Data):
         return ready[position : position + 1]

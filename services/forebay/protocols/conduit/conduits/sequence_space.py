@@ -22,5 +22,8 @@ class SequenceSpace:
         return ((number - origin + self.half) & self.mask) - self.half
 
     def after(self, number: int, origin: int) -> int:
-        """Unwrap `number`, assuming that it is not before `origin`."""
+        """Convert a sequence number from the wire, where it wraps around, to an unbounded one.
+
+        The result is the first matching number at or after the unbounded number `origin`.
+        """
         return origin + ((number - origin) & self.mask)

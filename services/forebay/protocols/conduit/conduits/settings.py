@@ -13,21 +13,25 @@ HEADER_BYTES = 12
 DEFAULT_LATENCY_BUDGET = 0.010
 DEFAULT_MTU = 1472
 SAFE_DATAGRAM_BYTES = 1200
-"""With all headers, this fits into the minimum MTU of IPv6, and so into common tunnels."""
+"""A datagram size that, with all headers, fits into the minimum MTU of IPv6, and so into common tunnels."""
 MIN_FILL_BYTES = 128
 DEFAULT_WINDOW_BYTES = 16384
 DEFAULT_WINDOW_SAMPLES = 1600
 DEFAULT_REORDER_SAMPLES = 256
 GROWN_WINDOW_BYTES = 4 << 20
-"""Default limit of a growing window: several round trips of 10 Mbit/s and 600 ms, which repairing a loss can take."""
+"""Default maximum size, in bytes, to which a transmit window can grow.
+
+Recovering from a lost datagram can take several round trips, during which the window keeps filling. This size is enough
+for that on a link with 10 Mbit/s and a round-trip time of 600 ms.
+"""
 GROWN_WINDOW_SAMPLES = 1 << 16
 
 
 def convert_durations(settings: Any) -> None:
     """Replace each `timedelta` in a frozen dataclass with its seconds."""
-    for each in fields(settings):
-        if total_seconds := getattr(getattr(settings, each.name), "total_seconds", None):
-            object.__setattr__(settings, each.name, total_seconds())
+    for setting in fields(settings):
+        if total_seconds := getattr(getattr(settings, setting.name), "total_seconds", None):
+            object.__setattr__(settings, setting.name, total_seconds())
 
 
 @renamed(window_octets="window_bytes", max_window_octets="max_window_bytes", synch_longest="max_synch_interval")
@@ -36,42 +40,67 @@ class ConduitSettings:
     """Send and receive settings of one conduit. Times are in seconds."""
 
     window_bytes: int = DEFAULT_WINDOW_BYTES
-    """Maximum unacknowledged bytes, including sample headers. In a growing window, only unsent bytes count."""
-    window_samples: int = DEFAULT_WINDOW_SAMPLES
-    """Maximum unacknowledged samples of a fixed window. Must be less than half the sequence number range."""
-    drain_to: float = 0.0
-    """Fraction of `window_bytes` that a full window must drain to before it accepts samples again; 0 means empty."""
-    latency_budget: float = DEFAULT_LATENCY_BUDGET
-    """Maximum time that a sample waits to share a datagram; 0 never waits, and infinity waits for a flush.
+    """Size of the transmit window: the maximum unacknowledged bytes, including sample headers.
 
-    Up to the default, a sample waits only while earlier ones are in flight.
+    If the window can grow (see `max_window_bytes`), this limits only the bytes that have not been sent yet.
+    """
+    window_samples: int = DEFAULT_WINDOW_SAMPLES
+    """Maximum number of unacknowledged samples in a transmit window that does not grow.
+
+    It must be less than half the range of sequence numbers.
+    """
+    drain_to: float = 0.0
+    """How far a full transmit window must empty before it accepts samples again.
+
+    The value is a fraction of `window_bytes`.
+
+    With 0, it must become completely empty. A window that can grow counts only its unsent bytes, and uses at least 0.5.
+    """
+    latency_budget: float = DEFAULT_LATENCY_BUDGET
+    """Maximum seconds that a sample is delayed so that it can share a datagram with later samples.
+
+    With 0, samples are sent at once. With infinity, a partly filled datagram waits for an explicit flush. With a value
+    of at most the default, a sample is delayed only while earlier samples are still in flight.
     """
     mtu: int = DEFAULT_MTU
-    """Maximum datagram size in bytes. Only a message that cannot be fragmented exceeds `fill_bytes`."""
-    number_bits: int = 14
-    """Sequence number width: 7, 14 or 28.
+    """Maximum datagram size in bytes.
 
-    No datagram may stay in the network while half the number range, less the window, is used up. At 200,000 samples per
-    second, that is 32 ms for 14 bits and ten minutes for 28 bits.
+    Datagrams are normally filled only up to `fill_bytes`. A larger one is sent only for a message that cannot be split
+    into fragments.
+    """
+    number_bits: int = 14
+    """Number of bits in a sequence number: 7, 14 or 28.
+
+    Sequence numbers wrap around, so a long-delayed datagram could be mistaken for a new one. A datagram must therefore
+    arrive before the sender has sent a further N samples, where N is half the number range minus the window size. At
+    200,000 samples per second, that allows 32 ms with 14 bits and ten minutes with 28 bits.
     """
     synch_interval: float = 0.010
-    """Minimum delay before a SYNCH when sent samples are not acknowledged. It rises with the round-trip time."""
+    """Minimum time before the sender asks again for a missing acknowledgement. It rises with the round-trip time."""
     max_synch_interval: float = 1.0
-    """Maximum SYNCH interval after backoff."""
+    """Maximum interval, after backoff, between the sender's requests for a missing acknowledgement."""
     round_trip: float = 0.001
-    """Minimum time between repeated requests for a sample, and their answers. The measured round trip may be longer."""
-    reorder_samples: int = DEFAULT_REORDER_SAMPLES
-    """Size of the receiver's reorder buffer. With 0, samples after a gap are dropped and requested again.
+    """Minimum seconds between two retransmission requests for a sample, and between its retransmissions.
 
-    From the default upwards, the buffer holds the whole window of a peer with selective acknowledgements.
+    If the measured round-trip time is longer, the receiver waits for that long between its requests.
+    """
+    reorder_samples: int = DEFAULT_REORDER_SAMPLES
+    """Number of samples that a receiver buffers while it waits for an earlier, missing sample.
+
+    With 0, such samples are dropped and requested again. If the value is at least the default and the peer uses
+    selective acknowledgements, the buffer is enlarged to hold that peer's whole transmit window.
     """
     max_window_bytes: int | None = None
-    """Size to which the window may grow towards a peer with selective acknowledgements.
+    """Maximum size to which the transmit window may grow, for a peer with selective acknowledgements.
 
-    If None, it is 4 MiB, unless `window_bytes` or `window_samples` is below its default: then the window is fixed.
+    None means 4 MiB. However, if `window_bytes` or `window_samples` is below its default, None means that the window
+    does not grow.
     """
     fill_bytes: int | None = None
-    """Size to which datagrams are filled, up to `mtu`. If None, it is 1200, or `mtu` if that is not the default."""
+    """Target size of a datagram in bytes: samples are packed together up to this size, at most `mtu`.
+
+    None means 1200 if `mtu` has its default value, and otherwise `mtu`.
+    """
 
     if TYPE_CHECKING:
         window_octets: int = field(default=0, kw_only=True)
@@ -88,12 +117,15 @@ class ConduitSettings:
 
     @property
     def waits_when_idle(self) -> bool:
-        """Whether samples wait although nothing is in flight. A raised budget asks for few datagrams."""
+        """Whether a sample waits for others to fill its datagram even when nothing is in flight.
+
+        That is the case if `latency_budget` is above its default.
+        """
         return self.latency_budget > DEFAULT_LATENCY_BUDGET
 
     @property
     def growth_limit(self) -> int:
-        """Size in bytes to which the window may grow."""
+        """Maximum size in bytes of the transmit window: `max_window_bytes`, or its default if that is None."""
         if self.max_window_bytes is not None:
             return self.max_window_bytes
         small = self.window_bytes < DEFAULT_WINDOW_BYTES or self.window_samples < DEFAULT_WINDOW_SAMPLES

@@ -1,10 +1,14 @@
-"""Sender side of one channel (conduit): sequence numbers, receivers, acknowledgements and retransmission.
+"""Sender side of one channel (conduit): sequence numbers, acknowledgements and retransmission.
 
-- A sample leaves at once if nothing is in flight. Later ones share a datagram, which leaves when it is full, when
-  everything is acknowledged, or after the latency budget. With a budget above the default, a lone sample waits too.
-- A reliable sample stays in the window until every member has acknowledged it, so the slowest member sets the pace.
-- Missing samples are retransmitted on request. Without an acknowledgement, the members are polled with SYNCH.
-- When a member is removed, `leave` counts the samples that it had not acknowledged, so that their loss is reported.
+- A sample is sent at once if no earlier sample is in flight. Otherwise it waits to share a datagram with later samples.
+  That datagram is sent when it is full, when all earlier samples are acknowledged, or after the delay `latency_budget`.
+  If `latency_budget` is above its default, a sample waits even when nothing is in flight.
+- A reliable sample stays in the transmit window until every receiver has acknowledged it. The slowest receiver
+  therefore limits the rate.
+- Missing samples are retransmitted when a receiver requests them. If an acknowledgement is late, the sender asks for it
+  with a SYNCH message.
+- When a receiver is removed, `leave` counts the samples that it had not acknowledged, so that they can be reported as
+  lost.
 """
 
 from __future__ import annotations
@@ -42,33 +46,59 @@ T = TypeVar("T")
 
 ENCODE_BATCH = 256
 MAX_EAGER_BYTES = 48 << 10
-"""Bytes that eager writes may send before the next `take`. Larger bursts save little more."""
+"""Maximum bytes that a write may send immediately, to make space in a full transmit window.
+
+This saves event loop iterations. A higher limit would cause larger bursts and save little more.
+"""
 MAX_RUN_BYTES = MAX_FRAME - 64
-"""Leaves room in a frame for the conduit marker and authentication."""
+"""Maximum size of a message with several fragments. It leaves room in a frame for headers and authentication."""
 MAX_LEAD = 1024
-"""Samples in flight beyond which a nearby peer lags. A node of 0.7.0 passes on 4,096 for each socket read."""
+"""Number of unacknowledged samples in flight above which a publisher pauses for a low-latency peer.
+
+The pause keeps the peer from being flooded. For example, a node of release 0.7.0 delivers only 4,096 samples for each
+read from its socket.
+"""
 NEARBY_RTT = 0.010
-"""Round trip below which a peer is nearby. A longer path needs more samples in flight."""
+"""Round-trip time, in seconds, below which the limit `MAX_LEAD` on samples in flight applies.
+
+A path with a longer round trip needs more samples in flight to be fully used.
+"""
 MAX_REPEATED_DISCARDS = 4
-"""Ranges that a peer may keep repeating. Beyond that, a SYNCH tells it that they have arrived."""
+"""Most ranges of discarded samples that an acknowledgement may list without causing a SYNCH reply.
+
+A receiver lists the samples that no subscriber got, and repeats the list until it knows that the sender has seen it.
+The SYNCH status message tells it so.
+"""
 SYNCH = -1
-"""Key of a SYNCH among the recently requested sequence numbers."""
+"""The key under which a sent status message (SYNCH) is recorded among recently sent messages.
+
+That record limits how often they are sent. The other keys are sequence numbers, which are never negative.
+"""
 
 
 class Link(NamedTuple):
-    """The destination of a conduit: one peer, or the multicast group."""
+    """The destination of an outgoing channel, with its congestion controller and its capabilities.
+
+    The destination is one peer or the multicast group.
+    """
 
     path: CongestionController
     lock: RLock
-    """Guards `path` and the windows, which acknowledgements change on other threads."""
+    """The lock that protects the congestion state `path` and the transmit windows.
+
+    It is needed because acknowledgements are processed on other threads.
+    """
     peer: int | None = None
-    """Slot index of the peer; None for the group."""
+    """The peer's index in the peer table, or None if the destination is the multicast group."""
     number_bits: int = 0
-    """Sequence number width, if it differs from the conduit's settings."""
+    """Number of bits in a sequence number on this channel, or 0 to use the channel's settings."""
     selective: bool = False
     """Whether the peer sends selective acknowledgements."""
     takes_runs: Callable[[], bool] | None = None
-    """Returns whether the peer may be sent runs of fragments. That changes when the session moves."""
+    """Returns whether the peer may be sent several fragments in one message.
+
+    That changes with the session's transport.
+    """
 
 
 class OutgoingDatagram(NamedTuple):
@@ -84,7 +114,10 @@ class OutgoingDatagram(NamedTuple):
 
 
 class ConduitMembers:
-    """The acknowledged position of each peer on a conduit, by slot index."""
+    """Tracks the peers that receive an outgoing channel, and how far each has acknowledged its samples.
+
+    A peer is identified by its index in the peer table.
+    """
 
     __slots__ = ("_acked",)
 
@@ -101,11 +134,14 @@ class ConduitMembers:
         return peer in self._acked
 
     def join(self, peer: int, number: int) -> None:
-        """Add a peer that receives samples from `number` onwards."""
+        """Add a peer as a receiver of the channel.
+
+        `number` is the sequence number of the first sample that it must get.
+        """
         self._acked[peer] = number
 
     def leave(self, peer: int) -> None:
-        """Remove a peer, so that it no longer holds back the window."""
+        """Remove a peer from the channel's receivers. The sender then no longer waits for its acknowledgements."""
         self._acked.pop(peer, None)
 
     def acked(self, peer: int) -> int:
@@ -113,23 +149,33 @@ class ConduitMembers:
         return self._acked[peer]
 
     def acknowledge(self, peer: int, number: int) -> bool:
-        """Record an acknowledgement and return whether it is progress."""
+        """Record that a peer has acknowledged all sequence numbers below `number`.
+
+        Return whether that is more than it had acknowledged before.
+        """
         if number <= self._acked[peer]:
             return False
         self._acked[peer] = number
         return True
 
     def floor(self, number: int) -> int:
-        """Return the lowest unacknowledged sequence number of any member, or `number` if there are no members."""
+        """Return the lowest sequence number that some receiver has yet to acknowledge.
+
+        If the channel has no receivers, return `number`.
+        """
         return min(self._acked.values(), default=number)
 
     def lagging(self, number: int) -> list[int]:
-        """Return the members that have not acknowledged everything before `number`."""
+        """Return the indexes of the receiving peers that have yet to acknowledge a sequence number below `number`."""
         return [peer for peer, acked in self._acked.items() if acked < number]
 
 
 class RecentKeys(Generic[K]):
-    """Remembers what was sent within the last `seconds`, to suppress duplicates that may still be in flight."""
+    """A set of keys that each expire after `seconds`.
+
+    A sender records in it what it has just sent, so that it does not send the same data again while the first copy may
+    still be in flight.
+    """
 
     __slots__ = ("_at", "_seconds")
 
@@ -147,18 +193,21 @@ class RecentKeys(Generic[K]):
 
 
 class TransmitConduit:
-    """An outgoing conduit, to one peer or to the members of the multicast group.
+    """The sending end of one channel, which leads to one peer or to the members of the multicast group.
 
-    Reliable samples wait in the window until congestion control lets `take` send them. Unreliable samples are sent
-    without it. One thread writes and runs housekeeping; acknowledgements may arrive on another.
+    Reliable samples wait in the transmit window until congestion control allows sending them. `take` then returns their
+    datagrams. Unreliable samples bypass both the window and congestion control.
+
+    One thread writes samples and calls `housekeep`. Acknowledgements may be processed on another thread.
     """
 
     def __init__(
         self, conduit: int, settings: ConduitSettings, first: int, link: Link, largest: int = 0, preferred: int = 0
     ) -> None:
-        """`first` is the first sequence number, and `largest` the size limit of a fragmented sample without members.
+        """Create the sending side of a channel, whose first sequence number is `first`.
 
-        `preferred` is the size to fill datagrams to, by default `mtu`.
+        `largest` is the maximum size of a fragmented sample while the channel has no receivers. Samples are packed into
+        datagrams of up to `preferred` bytes, by default `settings.mtu`.
         """
         preferred = preferred or settings.mtu
         self.conduit = conduit
@@ -167,13 +216,19 @@ class TransmitConduit:
         self.numbers = SequenceSpace(link.number_bits or settings.number_bits)
         self.members = ConduitMembers()
         self.closing_members: set[int] = set()
-        """The members that will give up the rest of their samples."""
+        """The peer indexes of the receivers that are shutting down.
+
+        They will not pass their remaining samples to subscribers.
+        """
         self.suspended_members: dict[int, Peer] = {}
-        """The members whose sessions are suspended, by slot index."""
+        """The receivers whose sessions are suspended, by peer index."""
         self.window = _new_window(settings, self.numbers, first, selective=link.selective)
         self.origins = OriginLog()
         self.waiters = Waiters()
-        """Woken with the window's base, and all of them if the last member leaves or one is suspended."""
+        """The callbacks that wait until the receivers have acknowledged samples up to some sequence number.
+
+        All of them are called if the last receiver leaves, or if a receiver's session is suspended.
+        """
         self.suspended = False
         """Whether the peer's session is suspended, so that nothing is sent."""
         self.retransmitted = 0
@@ -188,17 +243,32 @@ class TransmitConduit:
         self._packer = Packer(self._marker, preferred, settings.latency_budget)
         self._synchs: list[OutgoingDatagram] = []
         self._early: list[OutgoingDatagram] = []
-        """Datagrams that eager writes have sent since the last `take`."""
+        """Datagrams that were built during a write, to free space in the transmit window.
+
+        The next call of `take` returns them for sending.
+        """
         self._early_bytes = 0
         self._is_series_eager = False
-        """Whether the write of the current fragmented sample is eager."""
+        """The `eager` option of the write whose sample is currently being split into fragments.
+
+        If True, waiting fragments are sent at once when the transmit window is full, to make space for the next ones.
+        """
         self._synch_when_sent = False
         self._paused = False
-        """Whether the peer's subscriber refuses samples, so that no new ones are sent."""
+        """Whether the receiving peer has reported that its subscriber is refusing samples.
+
+        No new reliable samples are sent meanwhile.
+        """
         self._flush_at = inf
-        """Time at which the latency budget of the waiting samples ends."""
+        """The time at which unsent samples must be sent even if they do not fill a datagram.
+
+        It is infinity if no sample has such a deadline.
+        """
         self._flushed = first
-        """Samples before this one do not wait for others to fill their datagram."""
+        """The sequence number up to which a flush was requested.
+
+        Samples with lower numbers are sent even if they do not fill a datagram.
+        """
         self._unreliable = first
         self._recent: RecentKeys[tuple[int | None, int]] = RecentKeys(settings.round_trip)
         self._joining: dict[int, None] = {}
@@ -206,7 +276,7 @@ class TransmitConduit:
 
     @property
     def due(self) -> float:
-        """Time at which `housekeep` next has work."""
+        """The time at which this channel next has something to send, such as new data or a retransmission."""
         with self._lock:
             due = min(self._packer.due, self._flush_at)
             if self.suspended:
@@ -227,17 +297,27 @@ class TransmitConduit:
 
     @property
     def stalled(self) -> bool:
-        """Whether writing or sending has to wait for an acknowledgement."""
+        """Whether this channel is blocked until an acknowledgement arrives.
+
+        That is the case if the transmit window refuses new samples, or if unsent samples wait for space in the
+        congestion window.
+        """
         return self.window.drains() or (self.window.waiting > 0 and self._path.send_at == inf)
 
     def connected_obstacle(self, end: int) -> Obstacle | None:
-        """Return what to wait for until the members that are not suspended have acknowledged up to `end`."""
+        """Return what to wait for until all connected receivers have acknowledged the samples before `end`.
+
+        Return None if they already have. Receivers whose sessions are suspended are ignored.
+        """
         lagging = self.members.lagging(min(end, self.end))
-        is_awaited = any(each not in self.suspended_members for each in lagging)
+        is_awaited = any(member not in self.suspended_members for member in lagging)
         return Obstacle(self.waiters, min(end, self.end)) if is_awaited else None
 
     def lag(self) -> Obstacle | None:
-        """Return what to wait for while a nearby peer is behind with reading."""
+        """Return what a publisher should wait for if it is too far ahead of a low-latency receiver, or None.
+
+        It is too far ahead if more than `MAX_LEAD` samples are in flight and the round-trip time is below `NEARBY_RTT`.
+        """
         window = self.window
         position = window.sent - MAX_LEAD
         if position <= window.base or self.suspended or self._paused or self._path.rtt.minimum >= NEARBY_RTT:
@@ -245,7 +325,10 @@ class TransmitConduit:
         return Obstacle(self.waiters, position)
 
     def eager_bytes(self, now: float) -> int:
-        """Return how much more than the window's free bytes an eager write can add now."""
+        """Return how many bytes a write could free in the transmit window by sending queued samples now.
+
+        The window limits its unsent bytes, so sending them makes room before they are acknowledged.
+        """
         with self._lock:
             # A window of less than two datagrams may be full without holding a complete one.
             is_narrow = self.settings.window_bytes < 2 * self.settings.mtu
@@ -264,10 +347,13 @@ class TransmitConduit:
         *,
         eager: bool = False,
     ) -> int:
-        """Add reliable samples and return how many fit into the window. If any does not, the window starts draining.
+        """Add reliable samples to the transmit window, and return how many fit.
 
-        An `eager` write that fills the window sends what it can, and goes on. This only saves the turns in which it
-        would wait for that, so it suits writes that have no deadline and no other congestion policy.
+        If a sample does not fit, the window accepts no more until it has drained.
+
+        With `eager`, a write that fills the window sends waiting samples immediately, and uses the freed space to
+        continue. The only benefit is fewer event loop iterations. Use it for writes that would otherwise block without
+        a deadline, and not for writes that would time out, drop or spill.
         """
         if not self.members:
             return len(items)
@@ -301,7 +387,10 @@ class TransmitConduit:
         *,
         eager: bool = False,
     ) -> bool:
-        """Add one reliable item, fragmenting it if needed. Return whether it was accepted, which is all or nothing."""
+        """Add one reliable sample or message to the transmit window, in fragments if it is large.
+
+        Return whether it was accepted. It is never accepted in part.
+        """
         message = None if self.fragmenter.fits(encoder, item) else encoder.message(item)
         if message is None or not self.members:
             return bool(self.write(encoder, [item], now, origin, position, eager=eager))
@@ -317,7 +406,11 @@ class TransmitConduit:
         return True
 
     def proceed(self, now: float) -> None:
-        """Continue the current fragmented sample. Once it is complete, admit the peers waiting to join."""
+        """Add as many further fragments of the current large sample as fit into the transmit window.
+
+        New receivers cannot join the channel in the middle of a sample. They are added once the last fragment is in the
+        window.
+        """
         window, fragmenter = self.window, self.fragmenter
         with self._lock:
             while fragmenter.unfinished:
@@ -338,7 +431,10 @@ class TransmitConduit:
                 self._admit(self._joining.popitem()[0])
 
     def drain(self) -> None:
-        """Start draining the full window."""
+        """Mark the transmit window as full.
+
+        It then accepts no samples until acknowledgements have freed enough of its space.
+        """
         if not self.window.draining:
             self.window.draining = True
             # Nothing can follow the last datagram of a fixed window, so only a SYNCH would reveal its loss.
@@ -364,12 +460,12 @@ class TransmitConduit:
         self._packer.close()
 
     def flush(self) -> None:
-        """End the latency budget of everything written so far."""
+        """Send everything written so far without waiting for further samples to fill a datagram."""
         self._packer.close()
         self._flushed, self._flush_at = self.window.next, inf
 
     def take(self, now: float) -> list[OutgoingDatagram]:
-        """Remove and return the datagrams that may be sent now."""
+        """Return the datagrams that this channel may send now, including retransmissions. The caller must send them."""
         with self._lock:
             found, self._synchs = self._synchs, []
             if found:
@@ -386,7 +482,7 @@ class TransmitConduit:
             return found
 
     def housekeep(self, now: float) -> list[OutgoingDatagram]:
-        """Return the datagrams that are due, including a SYNCH to members that owe an acknowledgement."""
+        """Return the datagrams that are due, including acknowledgement requests to receivers that are late."""
         self._packer.expire(now)
         if now >= self._flush_at:
             self.flush()
@@ -401,9 +497,11 @@ class TransmitConduit:
             return found
 
     def join(self, peer: int, largest: int = 0) -> None:
-        """Add a member and queue its first SYNCH. For `largest`, see `Fragmenter.join`.
+        """Add a peer as a receiver, and queue the SYNCH message that tells it its first sequence number.
 
-        A peer cannot join in the middle of a fragmented sample. While it waits, the other members get unicast copies.
+        `largest` is the maximum size of a fragmented sample that the peer accepts. If a fragmented sample is only
+        partly written, the peer is added after its last fragment. Until then, fragments go to the existing receivers by
+        unicast, so that the new peer does not see them.
         """
         self.flush()
         self.fragmenter.join(peer, largest)
@@ -413,7 +511,10 @@ class TransmitConduit:
             self._admit(peer)
 
     def leave(self, peer: int) -> Counter[Origin]:
-        """Remove a member, release the samples that only it had not acknowledged, and return those meant for it."""
+        """Remove a receiver from the channel, and free the samples that only it had not acknowledged.
+
+        Return how many samples the receiver loses, by publisher or URI.
+        """
         self._joining.pop(peer, None)
         self.closing_members.discard(peer)
         self.suspended_members.pop(peer, None)
@@ -432,7 +533,10 @@ class TransmitConduit:
         return lost
 
     def resume(self) -> None:
-        """End the suspension, and ask the peer what it has missed."""
+        """Resume sending after the peer's session was suspended.
+
+        An acknowledgement is requested at once, to learn which samples the peer has missed.
+        """
         self.suspended = self.window.stretched = False
         self._polls.poll_now()
 
@@ -463,7 +567,7 @@ class TransmitConduit:
             return [] if mask is None else self._on_request(peer, number, mask, now)
 
     def new_discards(self, peer: int, message: DiscardAck) -> list[tuple[int, int]]:
-        """Return the ranges of discarded sequence numbers that the peer has not acknowledged before."""
+        """Return the ranges of sequence numbers that an acknowledgement newly reports as discarded."""
         if peer not in self.members:
             return []
         number, acked = self.numbers.after(message.ack.number, self.window.base), self.members.acked(peer)
@@ -497,7 +601,10 @@ class TransmitConduit:
         return found + self._inform(peer, now) if wanted[-1] >= self.window.sent else found
 
     def _inform(self, peer: int, now: float) -> list[OutgoingDatagram]:
-        """Return a SYNCH for one peer, at most once per `round_trip`."""
+        """Return a SYNCH message that tells a peer which sequence numbers the sender has sent and still keeps.
+
+        Return an empty list if this method has already returned one for the peer within the last `round_trip` seconds.
+        """
         return [self._synch_for(peer)] if self._recent.new([(peer, SYNCH)], now) else []
 
     def _release(self) -> None:
@@ -511,14 +618,20 @@ class TransmitConduit:
             self.waiters.wake()
 
     def _flight_time(self) -> float:
-        """Return for how long an unreliable datagram, which nothing acknowledges, counts as in flight."""
+        """Return the seconds for which an unreliable datagram is assumed to be still in the network.
+
+        This is an estimate, because such datagrams are never acknowledged.
+        """
         if self.settings.waits_when_idle:
             return inf
         rtt = self._path.rtt
         return max(self.settings.round_trip, rtt.minimum if rtt.measured else 0.0)
 
     def _make_space(self, now: float) -> bool:
-        """Send waiting samples ahead of `take`, and return whether that has freed any of the window."""
+        """Move unsent samples into datagrams now, and return whether that has made room for further writes.
+
+        The next call of `take` returns those datagrams.
+        """
         window = self.window
         if not window.grows or self.suspended or self._early_bytes >= MAX_EAGER_BYTES or not self._ready():
             return False
@@ -539,7 +652,10 @@ class TransmitConduit:
             self._flush_at = now + self.settings.latency_budget
 
     def _ready(self) -> bool:
-        """Return whether a new datagram is complete, or must not wait to be filled."""
+        """Return whether there are unsent samples that should be sent now.
+
+        That is the case if they fill a datagram, or if they must not wait for more samples, for example after a flush.
+        """
         window = self.window
         if not window.waiting or self._paused:
             return False
@@ -551,7 +667,11 @@ class TransmitConduit:
         )
 
     def _send_at(self) -> float:
-        """Return when congestion control allows a new datagram. Other conduits cannot withhold the first in flight."""
+        """Return the time at which congestion control allows this channel to send a new datagram.
+
+        Several channels can share one congestion window. A channel with nothing in flight may send even if the others
+        have filled that window.
+        """
         send_at = self._path.send_at
         return -inf if send_at == inf and self.window.sent == self.window.base else send_at
 
@@ -602,7 +722,7 @@ class TransmitConduit:
             while start < stop:
                 # In several datagrams if the path has turned out to drop large ones.
                 end = min(stop, self.window.fitting(self.datagram_size.limit - len(self._marker), start))
-                found += [each._replace(repeated=True) for each in self._datagram(start, end, ask=end == stop)]
+                found += [datagram._replace(repeated=True) for datagram in self._datagram(start, end, ask=end == stop)]
                 sizes.append(len(found[-1].datagram))
                 start = end
             self._flight.sent(*lost, sum(sizes), now)
@@ -613,7 +733,11 @@ class TransmitConduit:
         return found
 
     def _datagram(self, first: int, stop: int, *, ask: bool) -> list[OutgoingDatagram]:
-        """Return the datagram with these samples, as unicast copies if someone in the group must not see fragments."""
+        """Build the datagram for the sequence numbers from `first` up to `stop`, once per destination.
+
+        Usually there is one destination. If some member of the multicast group must not get a sample's fragments, they
+        are sent to each intended receiver by unicast.
+        """
         samples = self.window.samples(first, stop)
         if ask:
             samples[-1] = with_ack_request(samples[-1])
@@ -623,7 +747,10 @@ class TransmitConduit:
         return [OutgoingDatagram(self.peer, datagram)]
 
     def _poll(self, now: float) -> list[OutgoingDatagram]:
-        """Return a SYNCH for the members that owe an acknowledgement, by multicast if there are several."""
+        """Return the datagrams that ask for an acknowledgement (SYNCH) from the receivers that are behind.
+
+        If there are several such receivers, one multicast datagram usually asks them all.
+        """
         window = self.window
         self._synch_when_sent = False
         self._polls.polled(now)

@@ -14,10 +14,13 @@ if TYPE_CHECKING:
 
 
 class TransmitWindow:
-    """Encoded samples by unwrapped sequence number: in flight from `base`, and waiting from `sent` to `next`.
+    """A channel's send buffer, which holds encoded reliable samples until they are acknowledged.
 
-    A fixed window limits all of them to `nbytes`. A growing window applies that limit to the waiting samples only, so
-    that a long link can be filled while a slow one still makes writers wait.
+    Samples are indexed by sequence numbers that do not wrap around. Samples from `base` up to `sent` are in flight.
+    Samples from `sent` up to `next` have not been sent yet.
+
+    A fixed window holds at most `nbytes` in total. In a growing window, `nbytes` limits only the unsent samples. That
+    allows enough data in flight for a link with high latency, while a link with low bandwidth still blocks writers.
     """
 
     __slots__ = (
@@ -39,33 +42,46 @@ class TransmitWindow:
     )
 
     def __init__(self, nbytes: int, samples: int, first: int, drain_to: float = 0.0, grow_to: int = 0) -> None:
-        """`first` is the sequence number of the first sample. The window grows if `grow_to` exceeds `nbytes`."""
+        """Create an empty transmit window for `nbytes` bytes and `samples` samples.
+
+        Its first sequence number is `first`. If `grow_to` is larger than `nbytes`, the window may grow up to that many
+        bytes.
+        """
         self.base = first
         """First unacknowledged sequence number."""
         self.sent = first
-        """First sequence number that was never sent."""
+        """The sequence number of the first sample that has not been sent yet.
+
+        All earlier ones were sent at least once.
+        """
         self.next = first
         """Sequence number of the next sample to be written."""
         self.used = 0
         """Number of unacknowledged bytes."""
         self.waiting = 0
-        """Number of bytes that were never sent."""
+        """Total size in bytes of the samples in the window that have not been sent yet."""
         self.draining = False
-        """Whether the window filled up and accepts nothing until it has drained."""
+        """Whether the window has become full.
+
+        It then refuses samples until acknowledgements have freed enough space.
+        """
         self.grows = grow_to > nbytes
         self.stretched = False
-        """Whether waiting samples may use the whole of a growing window."""
+        """Whether the limit on unsent bytes is lifted, so that unsent samples may fill the whole window.
+
+        It is set when the peer is unreachable and its full window blocks samples for other subscribers.
+        """
         self._nbytes = nbytes
         self._limit = max(nbytes, grow_to)
         self._samples = samples
         # If a growing window had to empty, the link would be idle until the writer refills it.
         self._resume_at = nbytes - int(nbytes * (max(drain_to, 0.5) if self.grows else drain_to))
-        """Free bytes at which draining ends."""
+        """Number of free bytes at which a full window accepts samples again."""
         self._messages: list[bytes | DeferredFragment] = []
         self._deferred_end = first
-        """No message from this sequence number on is deferred."""
+        """The sequence number after the last fragment that is stored as a placeholder and encoded only when sent."""
         self._offsets = [0]
-        """Start of each message in the stream of all messages, and the end of the last."""
+        """The cumulative byte offset at which each message starts, followed by the end of the last one."""
 
     @property
     def unacknowledged(self) -> int:
@@ -74,27 +90,39 @@ class TransmitWindow:
 
     @property
     def free_samples(self) -> int:
-        """Number of samples that may be added; 0 while draining."""
+        """How many more samples the window accepts.
+
+        After the window has become full, this is 0 until enough space is free.
+        """
         return 0 if self.draining and self.drains() else self._samples - (self.next - self.base)
 
     @property
     def free_bytes(self) -> int:
-        """Number of bytes that may be added; 0 while draining."""
+        """How many more bytes the window accepts.
+
+        After the window has become full, this is 0 until enough space is free.
+        """
         return 0 if self.draining and self.drains() else self._free()
 
     def can_double(self, overhead: int) -> bool:
-        """Return whether it could stretch to hold a copy of its samples, each with `overhead` more bytes."""
+        """Return whether the window, at its maximum size, has room to write all of its samples a second time.
+
+        Each repeated sample is assumed to need `overhead` more bytes than the original.
+        """
         count = self.unacknowledged
         return 2 * count < self._samples and 2 * self.used + count * overhead < self._limit
 
     def drains(self) -> bool:
-        """Return whether the window is still draining."""
+        """Return whether the window still refuses samples after having been full.
+
+        This also clears `draining` once enough space is free.
+        """
         if self.draining and self._free() >= self._resume_at and self.unacknowledged < self._samples:
             self.draining = False
         return self.draining
 
     def freed_by(self, nbytes: int) -> int:
-        """Return how many more than `free_bytes` may be added, if up to `nbytes` are sent meanwhile."""
+        """Return how much space for new samples would be gained by sending up to `nbytes` of unsent samples."""
         return 0 if self.drains() else min(nbytes, self._limit - self.used - self._free())
 
     def append(self, samples: Sequence[bytes | DeferredFragment], nbytes: float = inf) -> int:
@@ -113,7 +141,11 @@ class TransmitWindow:
         return count
 
     def fitting(self, nbytes: int, first: int | None = None) -> int:
-        """Return the end of the samples from `first`, by default the waiting ones, that fit `nbytes`: at least one."""
+        """Return the sequence number of the first sample that does not fit into `nbytes`.
+
+        Sizes are added up from the sample `first`, by default the first unsent one. That sample always counts as
+        fitting, whatever its size.
+        """
         at = (self.sent if first is None else first) - self.base
         return self.base + max(bisect_right(self._offsets, self._offsets[at] + nbytes, at) - 1, at + 1)
 
@@ -137,12 +169,12 @@ class TransmitWindow:
         if first >= self._deferred_end:
             return cast("list[bytes]", found)
         return [
-            each.encode(number, number + 1) if isinstance(each, DeferredFragment) else each
-            for number, each in enumerate(found, first)
+            message.encode(number, number + 1) if isinstance(message, DeferredFragment) else message
+            for number, message in enumerate(found, first)
         ]
 
     def deferred(self, number: int) -> DeferredFragment | None:
-        """Return the message with this sequence number, if it is a deferred fragment."""
+        """Return the message with this sequence number if it is a fragment that is not encoded yet, or else None."""
         message = self._messages[number - self.base]
         return message if isinstance(message, DeferredFragment) else None
 

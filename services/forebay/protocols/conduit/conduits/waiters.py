@@ -1,4 +1,7 @@
-"""The callbacks that wait for the progress of one object, so that a change wakes only those that it concerns."""
+"""Callbacks that wait for a counter, such as the acknowledged sequence number, to reach some value.
+
+When the counter advances, only the callbacks whose value it has reached are called.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,10 @@ if TYPE_CHECKING:
 
 
 class Waiters:
-    """Callbacks, each with the position that it waits for. They run inside the core, so they may only schedule work."""
+    """A set of callbacks, each called once when a counter reaches the value that it waits for.
+
+    They run inside protocol code, so they may only schedule work.
+    """
 
     __slots__ = ("_entries", "_ordered", "_serials")
 
@@ -22,7 +28,10 @@ class Waiters:
         self._serials = count()
 
     def add(self, callback: Callable[[], None], position: int = 0) -> None:
-        """Call `callback` once, when `position` is reached. This replaces its earlier position."""
+        """Register `callback` to be called once when the counter reaches `position`.
+
+        This replaces an earlier registration of the same callback.
+        """
         self.discard(callback)
         entry = self._entries[callback] = position, next(self._serials), callback
         insort(self._ordered, entry)
@@ -33,7 +42,7 @@ class Waiters:
             del self._ordered[bisect_left(self._ordered, entry)]
 
     def wake(self, position: float = inf) -> None:
-        """Call and remove the callbacks up to `position`, by default all."""
+        """Call and remove the callbacks that wait for a counter value of at most `position`, by default all."""
         ordered = self._ordered
         if not ordered or ordered[0][0] > position:
             return
@@ -46,7 +55,10 @@ class Waiters:
 
 
 class Obstacle(NamedTuple):
-    """What a wait needs next: that the owner of `waiters` reaches `position`."""
+    """Something that a caller must wait for, such as the acknowledgement of a sequence number.
+
+    The caller adds a callback to `waiters`, which is called when the awaited counter reaches `position`.
+    """
 
     waiters: Waiters
     position: int = 0

@@ -4,11 +4,18 @@ from forebay.protocols.conduit.uri.index import UriIndex
 from forebay.protocols.conduit.uri.syntax import uri_error
 
 MAX_WITHDRAWALS = 1024
-"""Beyond this many different ones, every sample counts as meant for one of them."""
+"""Maximum number of ended local subscriptions to remember, so that late samples are recognized.
+
+Once the limit is reached, any sample is assumed to be meant for an ended subscription.
+"""
 
 
 class Withdrawals:
-    """Tells samples whose subscriber has left from those that the multicast group carries for other nodes."""
+    """Remembers the resource IDs and URIs of the subscriptions that this node has ended.
+
+    A sample without a local subscriber may have been meant for one of them, and is then reported as discarded.
+    Otherwise it may just be multicast traffic for other nodes, which needs no report.
+    """
 
     def __init__(self) -> None:
         self._rids: set[int] = set()
@@ -24,7 +31,7 @@ class Withdrawals:
                 self._uris.add(uri, None)
 
     def may_include(self, rid: int, uri: str) -> bool:
-        """Return whether a former subscription may have matched a sample."""
+        """Return whether a sample with this resource ID or URI may have been meant for an ended subscription."""
         if rid in self._rids or len(self._rids) + len(self._uris) >= MAX_WITHDRAWALS:
             return True
         if not self._uris:

@@ -56,7 +56,10 @@ def qos_conflict(first: DeclaredQos, second: DeclaredQos) -> bool:
 
 
 def merge_qos(first: DeclaredQos, second: DeclaredQos) -> DeclaredQos:
-    """Combine two declarations. The first takes precedence."""
+    """Combine two sets of quality of service (QoS) settings.
+
+    Each value comes from `first`, or from `second` if `first` leaves it unspecified.
+    """
     return DeclaredQos(
         second.reliable if first.reliable is None else first.reliable,
         second.durability if first.durability is None else first.durability,

@@ -1,4 +1,7 @@
-"""A queue of outgoing messages and events. Any thread may add to it; the housekeeping thread runs it."""
+"""A queue of messages to send and events to report, which result from handling declarations.
+
+Any thread may add to it. The thread that runs the node's timers carries out the queued actions.
+"""
 
 from __future__ import annotations
 
@@ -23,10 +26,13 @@ if TYPE_CHECKING:
 
 
 class DeclarationHost(Protocol):
-    """The node, as the declaration layer uses it. Any thread may call `agreement`, `report` and `wake`."""
+    """The interface through which the code that handles declarations uses its node, for example to send.
+
+    Any thread may call the methods `agreement`, `report` and `wake`.
+    """
 
     def send(self, peer: Peer, messages: Sequence[Unnumbered], now: float) -> None:
-        """Send messages on a peer's unicast conduit, in order after all earlier ones."""
+        """Send messages on the channel that leads only to this peer. They follow all messages sent there earlier."""
         ...
 
     def check(self, peer: Peer, message: Unnumbered) -> None:
@@ -34,15 +40,24 @@ class DeclarationHost(Protocol):
         ...
 
     def has_room(self, peer: Peer) -> bool:
-        """Return whether no message to the peer is waiting for window space."""
+        """Return whether the channel to the peer can take more messages.
+
+        It cannot while earlier messages are waiting for space in its transmit window.
+        """
         ...
 
     def mark(self, peer: Peer, now: float, *, unicast: bool = False) -> Barrier:
-        """Flush the conduits to a peer, or only the unicast one, and return a barrier behind what they carry."""
+        """Send all data that is queued for a peer, and return a `Barrier` that tells when it is acknowledged.
+
+        With `unicast`, only the data on the peer's unicast channel is included.
+        """
         ...
 
     def admits(self, guard: Guard) -> bool:
-        """Return whether the writes that a guard names fit into the transmit windows."""
+        """Return whether the writes that a subscriber's handler will make would fit into the send windows.
+
+        `guard` lists them as pairs of publisher number and payload size.
+        """
         ...
 
     def undelivered(self, rid: int) -> int:
@@ -50,11 +65,11 @@ class DeclarationHost(Protocol):
         ...
 
     def agreement(self, peer: Peer) -> Extras:
-        """Return the extras negotiated with the peer."""
+        """Return the protocol extensions negotiated with the peer."""
         ...
 
     def emit(self, event: DeclarationEvent) -> None:
-        """Report an event to the node's owner."""
+        """Tell the application that runs this node about a change to a declaration."""
         ...
 
     def report(self, peer: Peer, kind: ProblemKind, cause: str) -> None:
@@ -75,23 +90,29 @@ class DeferredActions:
         self._early: list[Callable[[float], None]] = []
 
     def send(self, peer: Peer, *messages: Unnumbered) -> bool:
-        """Queue messages for a peer. If any needs an extra that was not negotiated, queue none and return False."""
+        """Queue messages for a peer. If any needs a protocol extension that it lacks, queue none and return False."""
         if not self.agrees(peer, *messages):
             return False
         self.defer(lambda now: self._send(peer, messages, now))
         return True
 
     def agrees(self, peer: Peer, *messages: Message) -> bool:
-        """Return whether the extras that these messages need were negotiated with the peer."""
+        """Return whether the protocol extensions that these messages need were negotiated with the peer."""
         offered = self._host.agreement(peer).offered
         return not any(needed_for(message) & ~offered for message in messages)
 
     def knows_selections(self, peer: Peer) -> bool:
-        """Return whether the peer supports peer-local IDs, in both directions."""
+        """Return whether a peer supports selections: numeric IDs that one node defines for a URI pattern.
+
+        Such a peer also accepts that the same ID can mean different URIs on different nodes.
+        """
         return Extra.QUERIES in self._host.agreement(peer).offered
 
     def declare(self, peer: Peer, declarations: Iterable[Declaration], *, committed: bool = True) -> bool:
-        """Queue declarations for a peer in one message, and return whether the peer supports them."""
+        """Queue one DECLARE message with these declarations for a peer, and return True.
+
+        If they need a protocol extension that the peer lacks, queue nothing and return False.
+        """
         return self.send(peer, Declare(0, False, committed, 0, tuple(declarations)))
 
     def check(self, peer: Peer, message: Unnumbered) -> None:
@@ -103,16 +124,16 @@ class DeferredActions:
         self._host.report(peer, kind, cause)
 
     def emit(self, event: DeclarationEvent) -> None:
-        """Queue an event for the node's owner."""
+        """Queue an event that tells the application running this node about a change to a declaration."""
         self.defer(lambda _: self._host.emit(event))
 
     def defer(self, action: Callable[[float], None]) -> None:
-        """Queue an arbitrary action."""
+        """Queue a function for the node's timer thread to call soon. It is passed the current time."""
         self._todo.append(action)
         self._host.wake()
 
     def wake(self) -> None:
-        """Schedule housekeeping."""
+        """Ask the node to run its timers and queued actions as soon as possible."""
         self._host.wake()
 
     def run(self, now: float) -> None:

@@ -1,7 +1,11 @@
-"""Buffers a device's samples on this node, for pull and periodic subscriptions that are wider than its publish right.
+"""Buffers a device's samples on this node, so that they can be checked against its permissions first.
 
-A publisher counts a sample as taken once it is in its own pull buffer, before this node can refuse it. So the device is
-told that such a subscription is a push subscription, and the samples that pass the check wait here instead.
+This applies when a local pull or periodic subscription covers more URIs than the device may publish. Normally the
+publishing side buffers the samples of such a subscription, and counts them as delivered at that point. The device would
+then count a forbidden sample as delivered before this node could refuse it.
+
+So this node asks the device to push each sample immediately. Permitted samples wait here until the subscription pulls
+them or its next period begins.
 """
 
 from __future__ import annotations
@@ -45,10 +49,16 @@ RETRY_INTERVAL = 0.05
 
 @dataclass(slots=True, eq=False)
 class _Buffer:
-    """The samples of one device for one subscribed ID, each in a delivery of its own."""
+    """The samples from one device that are buffered for one local pull or periodic subscription.
+
+    Each sample is stored as a separate `Delivery`.
+    """
 
     number: int
-    """Negative, so that it differs from the numbers of the subscribers."""
+    """The number that identifies this buffer when it acts as a local subscriber to the device's samples.
+
+    It is negative, so that it cannot clash with the number of a real subscriber.
+    """
     peer: Peer
     rid: int
     uri: str
@@ -60,30 +70,46 @@ class _Buffer:
     asked: int = 0
     """Number of samples that the pending pulls request."""
     released: deque[Delivery] = field(default_factory=deque)
-    """The samples that are due, until the subscribers accept them."""
+    """The samples that have been pulled, or whose delivery period has begun.
+
+    They stay here until the local subscribers accept them.
+    """
     taken: set[int] = field(default_factory=set)
-    """The subscribers that already have the first of `released`."""
+    """The numbers of the local subscriptions that have already accepted the first sample in `released`.
+
+    If that sample is offered again, they are skipped.
+    """
     is_scheduled: bool = False
 
     @property
     def wanted(self) -> int:
-        """Number of kept samples to release when the window is open."""
+        """Number of buffered samples to deliver at the next opportunity.
+
+        That is the number requested in a pull mode, and all buffered samples in any other mode.
+        """
         return self.asked if self.mode in PULLING else len(self.kept)
 
     def pop(self) -> Delivery:
-        """Remove and return the oldest kept sample."""
+        """Remove and return the oldest buffered sample."""
         oldest = self.kept.popleft()
         self.nbytes -= len(oldest.payloads[0])
         return oldest
 
     def discard(self) -> None:
-        """Free the kept samples. The schedule can refer to an ended buffer for a whole period."""
+        """Drop the buffered samples, because the subscription has ended.
+
+        This frees their memory at once, even if a pending timer still refers to this buffer.
+        """
         self.kept.clear()
         self.nbytes = 0
 
 
 class DeviceBuffers:
-    """The buffers of all devices. Each has the limits that it would have on its device, and ends with the session."""
+    """Buffers the samples that devices send for this node's pull and periodic subscriptions.
+
+    A device's buffers are dropped when its session ends. They have the same size limits as if the device were buffering
+    the samples itself.
+    """
 
     def __init__(self, settings: DeclarationSettings, own: OwnDeclarations, lock: RLock, host: DeclarationHost) -> None:
         self._settings = settings
@@ -93,13 +119,19 @@ class DeviceBuffers:
         self._buffers: dict[Peer, dict[int, _Buffer]] = {}
         self._numbers = count(-1, -1)
         self._schedule: list[tuple[float, int, _Buffer]] = []
-        """A heap of the buffers to serve, by time."""
+        """A min-heap of the buffers with a delivery scheduled, as tuples of delivery time, number and buffer."""
 
     def translate(self, peer: Peer, device: Device, message: Unnumbered, now: float) -> Unnumbered | None:
-        """Return a message as a device must get it, or None for a pull that is served here."""
+        """Rewrite a message to a device whose samples this node buffers, and return the message to send.
+
+        A pull or periodic subscription that needs a local buffer is declared as a push subscription. A pull request for
+        such a subscription is served from that buffer, and None is returned.
+        """
         with self._lock:
             if isinstance(message, Declare):
-                declarations = tuple(self._declared(peer, device, each, now) for each in message.declarations)
+                declarations = tuple(
+                    self._declared(peer, device, declaration, now) for declaration in message.declarations
+                )
                 return message._replace(declarations=declarations)
             if isinstance(message, Pull) and (buffer := self._find(peer, message.rid)):
                 if buffer.mode in PULLING:
@@ -109,10 +141,13 @@ class DeviceBuffers:
         return message
 
     def subscriptions(self, peer: Peer, device: Device, uri: str) -> list[Subscription]:
-        """Return a subscription for each buffer that takes a device's live samples of a URI."""
+        """Return the internal subscriptions that put a device's samples of a URI into the matching buffers.
+
+        The list is empty if the device may not publish that URI.
+        """
         buffers = tuple(self._buffers.get(peer, {}).values())
-        matching = (each for each in buffers if device.publish.covers(uri) and matches(each.uri, uri))
-        return [Subscription(each.number, each.rid, partial(self._keep, each)) for each in matching]
+        matching = (buffer for buffer in buffers if device.publish.covers(uri) and matches(buffer.uri, uri))
+        return [Subscription(buffer.number, buffer.rid, partial(self._keep, buffer)) for buffer in matching]
 
     def remove_peer(self, peer: Peer) -> None:
         """Discard a peer's buffers."""
@@ -120,11 +155,14 @@ class DeviceBuffers:
             buffer.discard()
 
     def due(self) -> float:
-        """Return the time at which `housekeep` next has work."""
+        """Return the time at which buffered samples of a device must next be offered to local subscribers."""
         return self._schedule[0][0] if self._schedule else inf
 
     def housekeep(self, now: float) -> None:
-        """Deliver the samples that are due. Call it without the lock."""
+        """Deliver the buffered samples that are due to local subscribers.
+
+        The caller must not hold the lock that guards the declarations.
+        """
         if self.due() > now:
             return
         ready = []
@@ -187,7 +225,7 @@ class DeviceBuffers:
         while buffer.released and self._find(buffer.peer, buffer.rid) is buffer:
             subscriptions = tuple(self._own.subscribed.get(buffer.rid, ()))
             is_accepted = deliver(buffer.released[0], subscriptions, self._host.admits, buffer.taken)
-            if not (is_accepted or all(each.has_ended for each in subscriptions)):
+            if not (is_accepted or all(subscription.has_ended for subscription in subscriptions)):
                 break
             buffer.released.popleft()
         with self._lock:

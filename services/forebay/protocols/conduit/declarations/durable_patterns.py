@@ -1,4 +1,7 @@
-"""Remembers the durable subscriptions of peers beyond their sessions, so that samples that miss them count as lost."""
+"""Remembers the durable subscriptions of peers after their sessions have ended.
+
+Samples that are published for such a subscription while its peer is away can then be reported as lost.
+"""
 
 from __future__ import annotations
 
@@ -10,19 +13,28 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.session.peer import Peer
 
 MAX_PATTERNS = 4096
-"""Beyond this number, the oldest pattern is forgotten."""
+"""Maximum number of URI patterns remembered for the durable subscriptions of disconnected peers.
+
+Beyond it, the oldest pattern is forgotten.
+"""
 
 
 class DurablePatterns:
-    """The URIs and patterns of the durable subscriptions whose sessions have ended."""
+    """Remembers the URIs and patterns to which disconnected peers had durable subscriptions.
+
+    This lets publishers know that such a subscription would miss their samples.
+    """
 
     def __init__(self) -> None:
         self._peers: dict[str, dict[bytes, Peer]] = {}
-        """The peers that had each pattern, by ID."""
+        """For each URI pattern, the disconnected peers that had a durable subscription to it, by peer ID."""
         self._index: UriIndex[str] = UriIndex()
 
     def remember(self, pattern: str, peer: Peer) -> None:
-        """Record a subscription whose session has ended. An empty pattern is that of an undefined ID."""
+        """Remember that a peer had a durable subscription to `pattern` when its session ended.
+
+        An empty pattern is ignored. It means that the subscription's resource ID had no known URI.
+        """
         if not pattern:
             return
         if pattern not in self._peers:
@@ -33,12 +45,12 @@ class DurablePatterns:
             self.take_over(next(iter(self._peers)))
 
     def take_over(self, pattern: str) -> None:
-        """Forget the subscriptions to a pattern, because another has been declared."""
+        """Forget the disconnected durable subscriptions to a URI pattern, because a new one replaces them."""
         if self._peers.pop(pattern, None) is not None:
             self._index.remove(pattern, pattern)
 
     def forget(self, pattern: str, peer_id: bytes) -> None:
-        """Forget one peer's subscription."""
+        """Forget that the disconnected peer `peer_id` had a durable subscription to `pattern`."""
         peers = self._peers.get(pattern, {})
         peers.pop(peer_id, None)
         if not peers:
@@ -52,6 +64,6 @@ class DurablePatterns:
         return bool(patterns)
 
     def matching(self, uri: str) -> list[tuple[str, Peer]]:
-        """Return the pattern and the peer of each subscription that matches a URI."""
+        """Return the durable subscriptions of disconnected peers that match a URI, as (pattern, peer) pairs."""
         patterns = self._index.matching(uri) if self._peers and uri else ()
         return [(pattern, peer) for pattern in patterns for peer in self._peers[pattern].values()]

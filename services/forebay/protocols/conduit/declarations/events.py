@@ -15,9 +15,9 @@ class DeclarationChange(Enum):
     DECLARED = "declared"
     FORGOTTEN = "forgotten"
     CONFLICT = "conflict"
-    """It conflicts with an earlier declaration, which stays in effect."""
+    """The declaration conflicts with an earlier one, which stays in effect."""
     REFUSED = "refused"
-    """This node or a peer refused it."""
+    """The declaration, such as a resource or a subscriber, was rejected by this node or by a peer."""
 
 
 class DeclarationKind(Enum):
@@ -28,14 +28,14 @@ class DeclarationKind(Enum):
     SUBSCRIBER = "subscriber"
     SELECTION = "selection"
     LIVELINESS = "liveliness"
-    """A liveliness token. The event's `rid` is the token number."""
+    """A liveliness token, which announces that its owner is present. The event's `rid` is the token's number."""
 
 
 class ResourceSpec(NamedTuple):
-    """The definition of a resource ID."""
+    """What a numeric resource ID stands for: a URI, its quality of service, and its subscriber limit."""
 
     uri: str
-    """Empty if the ID is undefined."""
+    """The resource's URI; empty if the ID is undefined."""
     qos: DeclaredQos
     """The declared quality of service."""
     unicast: bool = False
@@ -56,4 +56,4 @@ class DeclarationEvent(NamedTuple):
     first: ResourceSpec | None = None
     """For CONFLICT, the definition that stays in effect."""
     second: ResourceSpec | None = None
-    """For CONFLICT, the later definition."""
+    """If two definitions of a resource conflict, the later one; otherwise None."""

@@ -1,4 +1,8 @@
-"""Defines resources on demand for samples that are written by URI and must be buffered for pull subscribers."""
+"""Assigns numeric resource IDs on demand to samples that were written with only a URI.
+
+This is needed when the samples must be buffered until a subscriber pulls them, because buffered samples refer to their
+resource by ID.
+"""
 
 from __future__ import annotations
 
@@ -14,11 +18,11 @@ if TYPE_CHECKING:
 
 
 class ImplicitResources:
-    """A least-recently-used cache of implicitly defined resources.
+    """A least-recently-used cache of the resource IDs that were defined for samples written by URI.
 
-    Buffered samples refer to their resource by ID, so it stays defined while any are buffered. Others are cached so
-    that repeated writes to the same URIs do not redefine them. If peers refuse a definition, an event reports that and
-    the samples are not buffered.
+    Samples that are buffered for pull subscribers refer to their resource by ID. An ID therefore stays defined while it
+    has buffered samples. Unused IDs stay in the cache too, so that another write to the same URI needs no new
+    definition. If peers refuse a definition, an event reports the refusal, and the samples are not buffered.
     """
 
     def __init__(
@@ -28,9 +32,10 @@ class ImplicitResources:
         kept: Callable[[], set[int]],
         keep: Callable[[str, int, Sequence[bytes], float], None],
     ) -> None:
-        """`kept` returns the IDs that have buffered samples.
+        """Create an empty cache.
 
-        `keep` is called with a URI, its ID, samples and the time.
+        `kept` is a callback that returns the resource IDs which still have buffered samples. `keep` is a callback that
+        buffers samples once their URI has an ID. It takes the URI, the ID, the samples and the current time.
         """
         self._capacity = settings.max_implicit
         self._limit = settings.max_implicit
@@ -39,12 +44,19 @@ class ImplicitResources:
         self._kept = kept
         self._keep = keep
         self._waiting: dict[str, deque[bytes]] = {}
-        """The latest samples of each URI whose definition is in progress."""
+        """The latest samples of each URI that is still waiting for the peers to accept its numeric ID."""
         self._defined: dict[str, Definition] = {}
-        """Ordered from least to most recently written."""
+        """The numeric IDs that were assigned on demand, as definitions by URI.
+
+        The least recently written URI comes first.
+        """
 
     def keep(self, uri: str, samples: Sequence[bytes], now: float) -> int | None:
-        """Return the ID of a URI, or None if it was refused or is being defined, in which case the samples are held."""
+        """Return the numeric resource ID under which to buffer samples of a URI, defining one if necessary.
+
+        Return None if the ID cannot be defined, or if the peers have yet to agree to it. In the second case, this
+        object keeps the samples and buffers them itself once the ID is agreed.
+        """
         waiting = self._waiting.get(uri)
         if waiting is None:
             rid = self._own.rid(uri)
@@ -74,11 +86,14 @@ class ImplicitResources:
             self._defined[uri] = definition
 
     def _forget(self) -> None:
-        """Withdraw the least recently written resources without buffered samples, if over the limit."""
+        """If the cache has too many on-demand resource IDs, withdraw the least recently written ones.
+
+        An ID that still has buffered samples is kept.
+        """
         if len(self._defined) < self._limit:
             return
         kept = self._kept()
-        spare = [uri for uri, each in self._defined.items() if each.rid not in kept and uri not in self._waiting]
+        spare = [uri for uri, cached in self._defined.items() if cached.rid not in kept and uri not in self._waiting]
         for uri in spare[: max(0, len(self._defined) - self._capacity // 2)]:
             self._own.undefine(self._defined.pop(uri).number)
         # Avoid rescanning soon if most of them have to stay.

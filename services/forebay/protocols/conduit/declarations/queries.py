@@ -19,13 +19,16 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.session.peer import Peer
 
 HANDLER_FAILED = "a handler failed"
-"""The error in a final reply. It is short, so that it fits into any datagram."""
+"""The error text that the requester of a query gets if a local query handler has failed.
+
+It is short, so that it fits into any datagram.
+"""
 
 log = LibraryLogger(__name__)
 
 
 class IncomingQuery(NamedTuple):
-    """A query from a peer."""
+    """A request that a peer has sent to this node's query handlers, with its URI and payload."""
 
     peer: Peer
     query: int
@@ -39,17 +42,20 @@ class QueryReply(NamedTuple):
 
     query: int
     peer_id: bytes
-    """The replying peer; empty in the end marker."""
+    """The ID of the peer that replied. It is empty in the final `QueryReply`, which only ends the query."""
     uri: str
     payload: bytes
     final: bool = False
-    """Whether this is the end marker."""
+    """Whether this object is not a real reply, but only signals that the query has no more replies."""
     unanswered: tuple[bytes, ...] = ()
-    """In the end marker, the peers that timed out, disconnected, or had a handler that failed."""
+    """The IDs of the peers that did not finish answering the query.
+
+    They timed out or disconnected, or their query handler failed. It is set only when `final` is True.
+    """
 
 
 Answers = tuple[tuple[str, bytes], ...]
-"""Pairs of URI and payload."""
+"""The replies to a query, as pairs of URI and payload."""
 
 
 class _OpenQuery:
@@ -85,7 +91,10 @@ class Queryable:
         self.number = number
         self.uri = uri
         self.answer = answer
-        """Returns the replies, or None to reply later."""
+        """The function that handles a query.
+
+        It returns the replies as pairs of URI and payload, or returns None if it will send them later.
+        """
 
 
 class QueryManager:
@@ -99,7 +108,7 @@ class QueryManager:
         self._numbers = count(1)
         self._queryables: UriIndex[Queryable] = UriIndex()
         self._unfinished: dict[Peer, dict[int, _OpenAnswer]] = {}
-        """By peer and query ID."""
+        """The peers' queries that local handlers have not finished, by peer and query ID."""
 
     def add(self, queryable: Queryable) -> None:
         """Register a query handler."""
@@ -110,7 +119,7 @@ class QueryManager:
         self._queryables.remove(queryable.uri, queryable)
 
     def ask(self, uri: str, payload: bytes, on_reply: Callable[[QueryReply], None], deadline: float) -> int:
-        """Send a query to all peers and return its ID.
+        """Send a query to the connected peers that can answer it, and return its ID.
 
         Raises `NotAgreedError`, `TooManyQueriesError`, `SampleTooLargeError`.
         """
@@ -157,16 +166,16 @@ class QueryManager:
         self._finish_handler(asked)
 
     def fail(self, asked: IncomingQuery) -> None:
-        """Record that a handler which deferred its replies cannot send them."""
+        """Record that a local handler cannot answer a peer's query, although it had promised a later reply."""
         self._finish_handler(asked, HANDLER_FAILED)
 
     def remove_peer(self, peer: Peer) -> None:
-        """Stop waiting for a peer's replies and discard its open queries."""
+        """Forget a departed peer. Discard its unanswered queries, and stop waiting for it to answer this node's."""
         self._unfinished.pop(peer, None)
         self.stop_awaiting(peer)
 
     def stop_awaiting(self, peer: Peer) -> None:
-        """Count a peer as silent in all open queries."""
+        """Stop waiting for a peer in all open queries, and report it as not having answered."""
         for number, entry in list(self._open.items()):
             if entry.awaited.pop(peer.index, None) is not None:
                 entry.silent.append(peer.peer_id)
@@ -181,7 +190,7 @@ class QueryManager:
                 self._conclude(number, entry)
 
     def due(self) -> float:
-        """Return the time at which `housekeep` next has work."""
+        """Return the earliest deadline among this node's open queries, or infinity if there are none."""
         return min((entry.deadline for entry in self._open.values()), default=inf)
 
     def _conclude(self, number: int, entry: _OpenQuery) -> None:

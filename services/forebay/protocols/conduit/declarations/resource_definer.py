@@ -1,4 +1,4 @@
-"""Agreement with all peers on the definition of a resource: its ID, URI and quality of service.
+"""Agreement with the peers on the definition of a resource: its ID, URI and quality of service.
 
 If two nodes define the same ID concurrently, the lower peer ID wins. The loser withdraws, backs off and retries. It
 then either agrees with the winner, picks another ID (if the ID was chosen automatically), or reports a conflict.
@@ -33,15 +33,21 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.session.peer import Peer
 
 MAX_COMMITS = 128
-"""Maximum concurrent transactions, limited by the range of commit IDs."""
+"""Maximum number of resource definitions that this node negotiates with its peers at one time.
+
+Each needs its own transaction ID, and only this many IDs are available.
+"""
 MAX_STALE_TIMERS = 64
-"""Number of excess stale entries that triggers a rebuild of the timer heap."""
+"""Number of obsolete entries that the timer heap may have beyond twice the number of live ones.
+
+Above that, the heap is rebuilt.
+"""
 MAX_ID_COLLISIONS = 64
-"""Maximum alternative IDs to try when peers already use the chosen ones for other resources."""
+"""Maximum number of times to choose another numeric ID for a URI because a peer already uses the ID."""
 
 
 class Definition:
-    """A resource that this node defines, and the progress of the agreement on it."""
+    """This node's proposal to bind a numeric ID to a URI, and the state of the peers' replies to it."""
 
     __slots__ = (
         "asked",
@@ -66,32 +72,41 @@ class Definition:
     def __init__(self, number: int, rid: int | None, spec: ResourceSpec, *, shared: bool = True) -> None:
         self.number = number
         self.shared = shared
-        """Whether every Forebay peer is to know it, rather than those whose subscriptions it concerns."""
+        """Whether this ID and URI are proposed to every peer that is a Forebay node, except devices.
+
+        If False, a peer that wants only relevant declarations gets them only when it has a matching subscription.
+        """
         self.rid = 0 if rid is None else rid
-        """The resource ID. If chosen automatically, it may change until the definition is settled."""
+        """The resource ID. If it is chosen automatically, it may change until the peers have accepted it."""
         self.chosen = rid is None
         self.spec = spec
         self.status: ResultStatus | None = None
-        """The outcome; None while peers are being asked or a retry is pending."""
+        """Whether the peers accepted the proposed resource ID, or why they did not.
+
+        It is None while they are being asked, and while a retry is pending.
+        """
         self.reason = ""
         """Description of the failure."""
         self.done: Callable[[Definition], None] = ignore
-        """Called once `status` is set."""
+        """A callback that is called with this definition once the peers have accepted it or it has failed."""
         self.users = 0
-        """Reference count of the local users of the resource."""
+        """Number of references to this resource definition on this node. It is withdrawn when none is left."""
         self.tries = 0
-        """Number of retries caused by competing definitions."""
+        """How often this definition was retried because a peer was defining the same ID at the same time."""
         self.rejected: set[int] = set()
-        """Chosen IDs that a peer uses for another resource."""
+        """The IDs that were tried for this resource, but that a peer already uses for another one."""
         self.retry_at = inf
         self.serial = 0
-        """Serial in the declaration log, or 0."""
+        """The serial number of this definition in the log of declarations that the node sends to its peers.
+
+        It is 0 while the definition is not in that log.
+        """
         self.commit_id = -1
-        """ID of the transaction in progress, or -1."""
+        """The ID of the transaction that asks the peers to accept this definition, or -1 if none is open."""
         self.asked: dict[int, Peer] = {}
-        """Peers that were asked, by slot index."""
+        """The peers that were asked to accept this definition, by their index in the peer table."""
         self.awaited: set[int] = set()
-        """Slot indexes of the peers that have not replied."""
+        """The peers that have not replied, as their indexes in the peer table."""
         self.deadline = inf
 
     @property
@@ -101,12 +116,12 @@ class Definition:
 
     @property
     def asking(self) -> bool:
-        """Whether a transaction is in progress."""
+        """Whether the peers have been asked to accept this definition, and their replies are being awaited."""
         return self.commit_id >= 0
 
     @property
     def due(self) -> float:
-        """Time of the next timeout or retry."""
+        """The time at which the wait for the peers' replies times out, or else the time of the next retry."""
         return self.deadline if self.asking else self.retry_at
 
     def declaration(self) -> ResourceDeclaration:
@@ -122,13 +137,16 @@ def ignore(_definition: Definition) -> None:
 
 
 def describe_forbidden(peer: Peer) -> str:
-    """Return the reason for a declaration that a peer has refused as outside this device's rights."""
+    """Return the error text for a declaration that a peer has refused with the status FORBIDDEN.
+
+    The peer treats this node as a device, and the declaration exceeds the permissions of that device.
+    """
     cause = "it is outside the rights of this device in spec.authentication.devices"
     return f"peer {peer.peer_id.hex()} answered FORBIDDEN: {cause}"
 
 
 class ResourceDefiner:
-    """Drives this node's unsettled definitions to agreement or failure."""
+    """Negotiates this node's new resource definitions with its peers, until each is accepted or fails."""
 
     def __init__(
         self,
@@ -148,34 +166,46 @@ class ResourceDefiner:
         self._next_commit = 0
         self._order = count()
         self._asking: dict[int, Definition] = {}
-        """By commit id."""
+        """The proposed resource definitions that await the peers' replies, by the ID of their transaction."""
         self._trying: dict[Definition, None] = {}
-        """All unsettled definitions."""
+        """All definitions that are not yet accepted or failed."""
         self._by_rid: dict[int, Definition] = {}
-        """The first unsettled definition of each ID."""
+        """The proposed resource definitions that are still being negotiated, by resource ID.
+
+        If several propose the same ID, only the earliest is listed.
+        """
         self._queued: dict[Definition, None] = {}
-        """Definitions waiting for a free commit ID."""
+        """The resource definitions that must wait to be proposed, because all transaction IDs are in use."""
         self._due: list[tuple[float, int, Definition]] = []
-        """Heap of due times. It may contain stale entries."""
+        """A min-heap of the times at which proposed resource definitions time out or are retried.
+
+        An entry is not removed when its time changes, so it may be outdated.
+        """
 
     def begin(self, definition: Definition, now: float) -> None:
-        """Start defining a resource."""
+        """Start asking the peers to accept a numeric resource ID for a URI."""
         self._trying[definition] = None
         self._attempt(definition, now)
 
     def audience(self, definition: Definition) -> list[PeerDeclarations]:
-        """Return the peers that have to agree. Others get the definition once it concerns them, and cannot veto it."""
+        """Return the peers whose approval a new resource definition needs.
+
+        Any other peer cannot veto the definition, and is sent it later if it needs it.
+        """
         routing = self._routing
         selective = routing.selective.values() if definition.shared else ()
-        return [*routing.complete.values(), *(each for each in selective if not each.peer.device)]
+        return [*routing.complete.values(), *(remote for remote in selective if not remote.peer.device)]
 
     def give_up(self, definition: Definition) -> None:
-        """Cancel a definition that is no longer needed."""
+        """Stop negotiating a resource ID that is no longer needed, and withdraw the proposal from the peers."""
         self._withdraw(definition)
         self._stop_trying(definition)
 
     def result(self, peer: Peer, commit_id: int, status: int, now: float) -> None:
-        """Handle a peer's reply to a commit."""
+        """Handle a peer's answer to this node's proposal of a resource ID.
+
+        `commit_id` identifies the proposal's transaction, and `status` says whether the peer accepts it.
+        """
         definition = self._asking.get(commit_id)
         if definition is None or peer.index not in definition.awaited:
             return
@@ -194,7 +224,11 @@ class ResourceDefiner:
             self._fail(definition, known, f"peer {peer.peer_id.hex()} answered {known.name}")
 
     def on_competing_definition(self, peer: Peer, rid: int, now: float, *, final: bool) -> bool:
-        """Return whether a peer's definition of `rid` may proceed. `final` means that it is already committed."""
+        """Decide whose definition wins when a peer and this node define the same resource ID at once.
+
+        Return True if the peer's wins. It wins if the peer's ID is lower than this node's, or if the peer has already
+        committed its definition (`final`).
+        """
         definition = self._by_rid.get(rid)
         if definition is None:
             return True
@@ -205,7 +239,7 @@ class ResourceDefiner:
         return True
 
     def add_peer(self, peer: Peer, now: float) -> None:
-        """Include a new or resumed peer in the transactions in progress."""
+        """Include a new or resumed peer in the resource definitions that are still being negotiated."""
         for definition in list(self._asking.values()):
             if peer.index in definition.asked:
                 definition.awaited.add(peer.index)
@@ -213,13 +247,16 @@ class ResourceDefiner:
                 self._ask(definition, peer)
 
     def suspend_peer(self, peer: Peer) -> None:
-        """Stop waiting for a peer that is unreachable. It learns the definitions from the log when it resumes."""
+        """Stop waiting for an unreachable peer to approve pending resource definitions.
+
+        If its session resumes, the peer is sent the accepted definitions with this node's other declarations.
+        """
         for definition in list(self._asking.values()):
             if peer.index in definition.awaited:
                 self._proceed_without(definition, [peer])
 
     def remove_peer(self, peer: Peer) -> None:
-        """Stop waiting for a peer's replies."""
+        """Stop waiting for a peer to answer this node's proposals of resource IDs."""
         for definition in list(self._asking.values()):
             definition.asked.pop(peer.index, None)
             definition.awaited.discard(peer.index)
@@ -240,7 +277,7 @@ class ResourceDefiner:
                 self._fail(definition, ResultStatus.OTHER, f"no reply from {names}")
 
     def due(self) -> float:
-        """Return the time at which `housekeep` next has work."""
+        """Return the time at which a proposed resource definition next times out or must be retried."""
         due = self._due
         while due and (due[0][2].due != due[0][0] or due[0][2] not in self._trying):
             heappop(due)
@@ -321,13 +358,13 @@ class ResourceDefiner:
 
     def _schedule(self, definition: Definition) -> None:
         if len(self._due) > 2 * len(self._trying) + MAX_STALE_TIMERS:
-            self._due = [each for each in self._due if each[2].due == each[0] and each[2] in self._trying]
+            self._due = [timer for timer in self._due if timer[2].due == timer[0] and timer[2] in self._trying]
             heapify(self._due)
         heappush(self._due, (definition.due, next(self._order), definition))
         self._actions.wake()
 
     def _start_queued(self, now: float) -> None:
-        """Start queued definitions after a commit ID became free."""
+        """Send the peers the resource definitions that were waiting for a transaction ID to become free."""
         with self._routing.lock:
             while self._queued and len(self._asking) < MAX_COMMITS:
                 definition = next(iter(self._queued))
@@ -344,7 +381,10 @@ class ResourceDefiner:
             del self._by_rid[definition.rid]
 
     def _withdraw(self, definition: Definition) -> None:
-        """Retract the definition from the peers that were asked, unless another local one has settled on its ID."""
+        """Cancel a pending resource definition, and tell the peers that were asked to forget its ID.
+
+        They are not told if this node also has an accepted definition with the same ID.
+        """
         if not definition.asking:
             return
         if not self._routing.is_settled(definition.rid):
@@ -363,13 +403,19 @@ class ResourceDefiner:
         definition.awaited.clear()
 
     def _try_other_id(self, definition: Definition) -> bool:
-        """Count an ID collision and return whether another ID may be tried."""
+        """Record that a peer already uses the proposed resource ID, and return whether to try another ID.
+
+        Another ID is tried only if this node chose the ID automatically, and at most `MAX_ID_COLLISIONS` times.
+        """
         if definition.chosen:
             definition.rejected.add(definition.rid)
         return definition.chosen and len(definition.rejected) <= MAX_ID_COLLISIONS
 
     def _choose(self, definition: Definition) -> int:
-        """Choose an ID that no peer is known to use for another resource. A URI may have several IDs."""
+        """Choose a numeric ID for a definition, avoiding IDs that a peer is known to use for another URI.
+
+        As a result, a URI can end up with more than one ID.
+        """
         uri, remotes = definition.uri, self._routing.remotes.values()
         while True:
             rid = self._routing.names.resources.choose(uri, definition.rejected)

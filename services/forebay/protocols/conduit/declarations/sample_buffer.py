@@ -17,21 +17,24 @@ if TYPE_CHECKING:
 
 
 class SampleBuffer:
-    """Serves pull requests, and sends buffered samples to periodic subscriptions while their window is open.
+    """Buffers samples for the pull and periodic subscriptions of peers, and sends them when they are due.
 
-    Each sample carries the subscription's ID as `rid` and the written resource's ID as `prid`. A `prid` of 0 ends the
-    reply to a pull.
+    In each sample message that it sends, `rid` is the ID that the peer subscribed to, and `prid` is the ID of the
+    resource that was published. A message whose `prid` is 0 marks the end of the reply to a pull request.
     """
 
     def __init__(self, max_bytes: int, actions: DeferredActions) -> None:
-        """`max_bytes` limits the buffer of each subscription."""
+        """Create the buffers. `max_bytes` limits the buffer of each subscription."""
         self._max_bytes = max_bytes
         self._actions = actions
         self._waiting: dict[RemoteSubscription, None] = {}
-        """Periodic subscriptions to serve when their window next opens."""
+        """The peers' periodic subscriptions that will be sent their buffered samples in their next period."""
 
     def keep(self, subscriptions: Sequence[RemoteSubscription], rid: int, samples: Sequence[bytes], now: float) -> None:
-        """Buffer newly written samples."""
+        """Add newly written samples to the buffers of these pull or periodic subscriptions.
+
+        A full buffer drops its oldest samples.
+        """
         for subscription in subscriptions:
             subscription.kept.extend((rid, sample) for sample in samples)
             nbytes = sum(len(sample) for _, sample in subscription.kept)
@@ -54,13 +57,13 @@ class SampleBuffer:
         self._waiting.pop(subscription, None)
 
     def housekeep(self, now: float) -> None:
-        """Serve the subscriptions whose window has opened."""
+        """Send buffered samples to the periodic subscriptions whose delivery period has begun."""
         for subscription in list(self._waiting):
             self._serve(subscription, now)
 
     def due(self, now: float) -> float:
-        """Return the time at which `housekeep` next has work."""
-        return min((opens_at(each.period, each.since, now) for each in self._waiting), default=inf)
+        """Return the time at which a periodic subscription may next be sent its buffered samples."""
+        return min((opens_at(sub.period, sub.since, now) for sub in self._waiting), default=inf)
 
     def _serve(self, subscription: RemoteSubscription, now: float) -> None:
         if opens_at(subscription.period, subscription.since, now) > now:
@@ -75,7 +78,7 @@ class SampleBuffer:
         if not pushed:
             given.append((0, b""))
         subscription.asked = None
-        self._actions.send(subscription.peer, *(_sample(subscription.rid, *each) for each in given))
+        self._actions.send(subscription.peer, *(_sample(subscription.rid, *kept) for kept in given))
 
 
 def _sample(rid: int, prid: int, payload: bytes) -> Data:
@@ -83,10 +86,11 @@ def _sample(rid: int, prid: int, payload: bytes) -> Data:
 
 
 def opens_at(period: Period | None, since: float, now: float) -> float:
-    """Return the time at which a subscription's window next opens: `now` if it is open or there is no period.
+    """Return the earliest time, from `now` on, at which a periodic subscription may be sent samples.
 
-    The period counts from `since`, the time of the declaration, because the nodes' clocks have no common origin. Times
-    are in seconds, except within `period`.
+    Without a `period`, that is `now`. The schedule counts from `since`, the time at which the subscription was
+    declared, because nodes do not share a clock. The fields of `period` are in milliseconds, and all other times are in
+    seconds.
     """
     if period is None:
         return now

@@ -21,7 +21,7 @@ class SampleHistory:
         self.samples: deque[bytes] = deque()
         self.nbytes = 0
         self.end = 0
-        """Number of samples ever added, which is the index of the next one."""
+        """Total number of samples added to this history, including evicted ones. It is the next sample's index."""
         self._max_bytes = max_bytes
 
     def keep(self, samples: Sequence[bytes], depth: int) -> None:
@@ -46,10 +46,13 @@ class RetainedSamples:
 
     def __init__(self, settings: DeclarationSettings) -> None:
         self.histories: dict[str, SampleHistory] = {}
-        """Ordered from least to most recently written."""
+        """The history of each URI, ordered from least to most recently written."""
         self.nbytes = 0
         self.evicted = 0
-        """Samples that were removed because the limits for all resources together were exceeded."""
+        """Number of samples lost because a URI's whole history was evicted.
+
+        Histories are evicted to stay within the limits on their number and total size.
+        """
         self.on_change: Callable[[str], None] = lambda _: None
         """Called with the URI of a history that was changed or removed."""
         self.on_eviction: Callable[[str, int], None] = lambda _uri, _samples: None
@@ -57,7 +60,7 @@ class RetainedSamples:
         self._uris: UriIndex[str] = UriIndex()
 
     def keep(self, uri: str, samples: Sequence[bytes], depth: int) -> None:
-        """Append samples to a resource's history, of which `depth` are kept."""
+        """Add samples to those kept for late subscribers of a URI. Only the newest `depth` samples stay."""
         settings = self._settings
         history = self.histories.pop(uri, None)
         if history is None:
@@ -75,7 +78,10 @@ class RetainedSamples:
             self.discard(oldest)
 
     def restore(self, uri: str, samples: Sequence[bytes]) -> None:
-        """Insert the samples that an earlier process retained, before those written since."""
+        """Add the samples that an earlier process retained for `uri` to that URI's history.
+
+        They are placed before the samples that this process has written.
+        """
         newer = self.histories[uri].samples if uri in self.histories else ()
         self.discard(uri)
         self.keep(uri, [*samples, *newer], max(len(samples), len(newer), self._settings.retained_samples))

@@ -15,19 +15,27 @@ class DeclarationSettings:
     max_uri: int = MAX_URI
     """Maximum URI length in characters."""
     max_declarations: int = 16384
-    """Maximum declarations per peer. Further ones get NO_SPACE."""
+    """Maximum number of declarations per peer. Further ones are refused with the status NO_SPACE."""
     max_pending: int = 1024
-    """Maximum declarations in one transaction of a peer. A larger one gets TRANSACTION_SIZE."""
+    """Maximum number of declarations in one transaction of a peer. A larger one is refused."""
     batch: int = 64
-    """Number of log entries sent to a peer at a time."""
+    """Number of this node's declarations, such as subscribers, that are sent to a peer in one step."""
     retry_first: float = 0.02
-    """Approximate initial backoff of a definition that lost against a concurrent one."""
+    """Approximate first delay before retrying a resource definition that conflicted with a concurrent one."""
     retry_max: float = 1.0
-    """Approximate maximum backoff."""
+    """Approximate maximum delay before retrying a resource definition."""
     answer_timeout: float = 30.0
-    """Time after which a missing reply counts as a refusal, unless the session can resume."""
+    """Seconds that this node waits for a peer to reply to a declaration.
+
+    After that, the declaration counts as refused, unless the session with the peer is one that can resume after an
+    outage.
+    """
     tentative_for: float = 5.0
-    """Time that a peer's unconfirmed definition stays tentative. zhe never confirms one."""
+    """Seconds for which a resource ID that a peer has proposed, but not confirmed, counts as provisional.
+
+    During that time, a conflicting definition is retried instead of refused. Programs that use the zhe C library never
+    send a confirmation.
+    """
     kept_samples: int = 64
     """Maximum samples buffered per pull or periodic subscription. The oldest are dropped."""
     history_bytes: int = 1 << 20
@@ -43,9 +51,15 @@ class DeclarationSettings:
     max_queries: int = 1024
     """Maximum open queries of this node, and of each peer."""
     max_unsent: int = 16384
-    """Number of blocked writes to a peer at which its session is closed for not acknowledging."""
+    """Maximum number of writes that may be queued on a peer's unicast channel for lack of window space.
+
+    At this limit, the session is closed, because the peer is not acknowledging messages.
+    """
     max_implicit: int = 1024
-    """Number of implicitly defined resources above which those without buffered samples are withdrawn."""
+    """Number of resource IDs to cache that were defined automatically for samples written by URI.
+
+    Above this number, the least recently written IDs that have no buffered samples are withdrawn.
+    """
 
     def __post_init__(self) -> None:
         for name, value in vars(self).items():

@@ -15,7 +15,10 @@ class PeerChange(Enum):
     CONNECTED = "connected"
     DISCONNECTED = "disconnected"
     RECONNECTED = "reconnected"
-    """The peer restarted or lost its session. A new session is established and its earlier declarations are void."""
+    """The peer has restarted or lost its session, and a new session has replaced the old one.
+
+    What the peer declared in the old session is no longer valid.
+    """
 
 
 class PeerEvent(NamedTuple):
@@ -25,7 +28,10 @@ class PeerEvent(NamedTuple):
     peer_id: bytes
     address: Hashable
     previous: bytes | None = None
-    """For RECONNECTED, the peer's previous ID. It is unchanged if the peer did not restart."""
+    """For a RECONNECTED event, the ID that the peer had in its previous session.
+
+    It equals the current ID if the peer did not restart.
+    """
     reason: str = ""
     """For DISCONNECTED, the cause."""
     resumed: bool = False

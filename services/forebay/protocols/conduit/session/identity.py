@@ -1,8 +1,12 @@
-"""Vendor properties that identify the sender and its session in SCOUT, OPEN and ACCEPT.
+"""Extra fields that identify the sender and its session in discovery and handshake messages.
 
-SCOUT carries the peer ID, so a peer that restarted at the same address is recognized immediately. OPEN and ACCEPT carry
-an increasing session number, which distinguishes a duplicated or delayed message from one sent by a peer that lost its
-session. Other implementations ignore these properties.
+The discovery message (SCOUT) carries the sender's peer ID. A peer that has restarted at the same address is therefore
+recognized immediately.
+
+The handshake messages (OPEN and ACCEPT) carry a session number, which increases with each session. It shows whether a
+message is a duplicate or delayed, or whether the peer has lost its session and is starting a new one.
+
+The fields are vendor-specific properties, which other implementations of the protocol ignore.
 """
 
 from __future__ import annotations
@@ -19,13 +23,23 @@ PEER_ID = 33
 SESSION = 35
 """Property of OPEN and ACCEPT: the sender's session number, 8 bytes, big-endian."""
 CHALLENGE = 37
-"""Property of OPEN: random bytes. It asks a peer that still has a session to continue it at this address."""
+"""The ID of a property of the OPEN handshake message, whose value is random bytes.
+
+It asks the receiver to continue its existing session with the sender at this address, if it has one.
+"""
 RESUME = 39
-"""Property of ACCEPT: the challenge, followed by the opener's number for the session to continue."""
+"""The ID of the ACCEPT property with which a peer continues an existing session instead of a new one.
+
+Its value is the random challenge from the OPEN, followed by the number under which the sender of the OPEN knows the
+existing session.
+"""
 GROUP = 41
 """Property of OPEN and ACCEPT: the name of the sender's multicast group."""
 RELEVANT_ONLY = 43
-"""Property of OPEN and ACCEPT, without a value: the sender needs only the declarations that concern it."""
+"""The ID of the OPEN and ACCEPT property that asks a peer to send only relevant declarations.
+
+For example, the node that sends this property is not told about the peer's publishers. The property has no value.
+"""
 CHALLENGE_BYTES = 8
 SESSION_BYTES = 8
 INCARNATION_BITS = 32
@@ -33,12 +47,15 @@ MASK = (1 << 8 * SESSION_BYTES) - 1
 
 
 def with_session(properties: Properties, session: int) -> Properties:
-    """Return the properties with the session number appended."""
+    """Return the properties of an OPEN or ACCEPT message, plus one that carries the session number."""
     return (*properties, (SESSION, (session & MASK).to_bytes(SESSION_BYTES, "big")))
 
 
 def resume_proof(challenge: bytes, session: int) -> bytes:
-    """Return the value of the RESUME property."""
+    """Encode the property that an ACCEPT message carries to resume an existing session.
+
+    It repeats the random `challenge` from the peer's OPEN message, followed by the session's number.
+    """
     return challenge + (session & MASK).to_bytes(SESSION_BYTES, "big")
 
 
@@ -59,5 +76,8 @@ def is_later(session: int, other: int) -> bool:
 
 
 def session_incarnation(session: int | None) -> int | None:
-    """Return the incarnation of the node that started a session, or None if the session number is unknown."""
+    """Extract the incarnation from a session number, or return None if `session` is None.
+
+    The incarnation is a number that tells apart the restarts of the node that chose the session number.
+    """
     return None if session is None else session >> INCARNATION_BITS

@@ -1,18 +1,20 @@
-"""Decides when a session changes its path. A peer has one session, and all of its datagrams use one address.
+"""Decides when a session moves to another network address of its peer.
 
-Another address becomes a candidate when the peer answers a challenge there.
+A node has one session with each peer, and sends all its datagrams to one address. Another address becomes a candidate
+when the peer proves that it is there, by echoing a random challenge. What happens next depends on the case:
 
-- The session is suspended: it moves at once, because it has nothing to lose.
-- The peer sends its datagrams from there: the session follows at once, because the peer has moved.
-- A SCOUT has found the address: the session moves only if its path fails a check. Only an answer passes the check,
-  because other datagrams of the peer do not show that it hears this node.
-- The session has just left the address: the same check applies. Otherwise, each node would keep following the other's
-  last datagrams to the path that the other has left.
-- The address has another transport, and both nodes are in one multicast group: the same check applies, and the
-  session is then replaced. It cannot move, because only over UDP does it share the numbering of the group.
+- If the session is suspended, it moves at once, because its current address does not work anyway.
+- If the peer already sends its datagrams from the candidate, the session moves at once.
+- If discovery has found the candidate, the current address is tested with PINGs. The session moves only if they get no
+  answer. Other datagrams from the peer do not count, because they do not show that it can hear this node.
+- If the session has just moved away from the candidate, the same test is made. Otherwise delayed datagrams could make
+  both nodes switch back and forth between two paths.
+- If the candidate uses another transport (UDP or TCP) and both nodes are in one multicast group, the same test is made.
+  If it fails, a new session replaces the old one. The old one cannot move, because only UDP sessions use the sequence
+  numbers of the multicast group.
 
-A peer that contacts two addresses of this host from one socket has only one address here. The same check decides from
-which address it is answered.
+A peer may also contact two addresses of this host from one socket. The same test then decides which of the two is the
+source address of this node's replies.
 """
 
 from __future__ import annotations
@@ -29,35 +31,42 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.session.settings import SessionSettings
 
 PINGS_PER_INTERVAL = 8
-"""PINGs of a check within `open_interval`, so that random loss is rarely taken for a failure."""
+"""Number of PINGs that a path check sends within `open_interval`, so that random loss rarely fails it."""
 
 
 class LocalAddresses(Protocol):
-    """The addresses of this host that peers have contacted."""
+    """Chooses the source address of replies to each peer, on a host that has several addresses."""
 
     def has_other(self, peer: Hashable) -> bool:
-        """Return whether a peer has contacted an address other than the one from which it is answered."""
+        """Return whether a peer has sent to one of this host's addresses, but is being answered from another."""
         ...
 
     def switch(self, peer: Hashable, now: float) -> None:
-        """Answer a peer from that other address, if there is one."""
+        """Change the source address of replies to a peer, if it has also contacted another address of this host."""
         ...
 
 
 def can_move(peer: Peer, address: Hashable) -> bool:
-    """Return whether a session can continue at an address."""
+    """Return whether the session with a peer can continue at the peer's new address `address`.
+
+    If both nodes are in the same multicast group, the session cannot switch between UDP and TCP.
+    """
     return not peer.shares_group or isinstance(address, Locator) == isinstance(peer.address, Locator)
 
 
 def has_just_left(peer: Peer, address: Hashable, settings: SessionSettings, now: float) -> bool:
-    """Return whether a challenge for the last datagrams from a former address may still be under way."""
+    """Return whether a peer's session has only recently moved away from `address`.
+
+    Recently means that a reply to an OPEN which was sent to that address could still arrive.
+    """
     return address == peer.former_address and now < peer.moved_at + settings.open_tries * settings.open_interval
 
 
 def begin_check(peer: Peer, candidate: Hashable, handshake: float, settings: SessionSettings, now: float) -> PathCheck:
-    """Return a new check of a session's path. The candidate took `handshake` seconds to answer.
+    """Start testing whether a session's current network path works, before moving it to `candidate`.
 
-    The path gets at least as long, because its own round trip is unknown until a sample is acknowledged.
+    `handshake` is the number of seconds that the candidate address took to answer. The test waits at least that long,
+    because the round-trip time of the current path is unknown until a sample has been acknowledged on it.
     """
     wait = settings.open_interval + max(peer.round_trip, handshake)
     if has_just_left(peer, candidate, settings, now) and settings.peer_id < peer.peer_id:

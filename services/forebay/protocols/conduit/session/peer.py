@@ -1,4 +1,4 @@
-"""Per-peer session state, and the table that finds peers by slot, ID or address."""
+"""Per-peer session state, and the table that finds peers by index, ID or address."""
 
 from __future__ import annotations
 
@@ -23,42 +23,52 @@ if TYPE_CHECKING:
 
 PROGRESS_SECONDS = 1.0
 MAX_FRAME_SECONDS = 120.0
-"""Time for which an incomplete frame can renew a lease. It is limited, because only a whole one can be verified."""
+"""Maximum seconds for which a slowly arriving TCP frame keeps its sender's session alive.
+
+There is a limit because a frame cannot be authenticated until it is complete.
+"""
 
 
 class PeerState(Enum):
     """State of the session with a peer."""
 
     UNKNOWN = "unknown"
-    """No session; the peer's slot is free."""
+    """There is no session, and the peer's entry in the table is free."""
     OPENING = "opening"
     """OPEN has been sent; `tries` counts the attempts."""
     ESTABLISHED = "established"
     EXPIRED = "expired"
-    """Ended. Receiver threads may still be active, but no new datagram is accepted. Housekeeping cleans up."""
+    """The session has ended, and waits for the node's housekeeping to remove it.
+
+    No new datagram is accepted, but threads may still be processing earlier ones.
+    """
 
 
 @dataclass(slots=True)
 class PathCheck:
-    """PINGs that ask whether a session's path works. Its lease may take long to tell, or never end."""
+    """A test with PING messages of whether a session's network path still works.
+
+    Waiting for the session's lease to expire could take long, or forever.
+    """
 
     candidate: Hashable
-    """The address to use if none is answered."""
+    """Another address of the peer. The session moves there if the current address answers no PING."""
     started: float
     ends: float
     next_ping: float
 
     @property
     def due(self) -> float:
-        """Time of the next PING, or of the decision."""
+        """The time at which to send the next PING, or to end the test and decide whether the path works."""
         return min(self.next_ping, self.ends)
 
 
 class Peer:
-    """A remote node and the session with it.
+    """A remote node, and the state of this node's session with it.
 
-    While the session is OPENING, only housekeeping writes `next_open`. Once it is ESTABLISHED, only the receive path
-    writes `heard`. The two are separate fields so that neither side has to coordinate with the other.
+    Two fields drive the session's timer. `next_open` is the time at which to repeat the OPEN message, and only the
+    housekeeping thread writes it. `heard` is the time of the peer's last datagram, and once the session is established,
+    only the code that receives datagrams writes it. Because they are separate fields, the two need no coordination.
     """
 
     __slots__ = (
@@ -113,56 +123,88 @@ class Peer:
     def __init__(  # noqa: PLR0915 (one per field)
         self, index: int, address: Hashable, session: int, changed: Callable[[Peer], None] = lambda _: None
     ) -> None:
-        """`changed` is called when housekeeping has work for the peer before its next timer."""
+        """Create the state for a peer that has no session yet.
+
+        `changed` is called when the peer's state changes in a way that the node must handle before its next timer.
+        """
         self.index = index
-        """Slot index. The ID of the peer's unicast conduit is -index - 1."""
+        """The peer's index in the peer table. The ID of its unicast channel is -index - 1."""
         self.address = address
         self.session = session
-        """This node's number for the session."""
+        """The session number that this node sends in its handshake, to tell this session from earlier ones."""
         self.remote_session: int | None = None
-        """The peer's number for the session, if it sends one."""
+        """The session number that the peer sent in its handshake, or None if it sent none."""
         self.peer_id = b""
-        """Empty until it is known."""
+        """The peer's ID; empty until it is known."""
         self.device: Device | None = None
-        """The identity that limits the peer's rights; None if it has all. It never changes."""
+        """The device as which the peer has authenticated, or None if the peer has all permissions.
+
+        A device can gain permissions during a session. If it loses one, the session ends.
+        """
         self.previous: bytes | None = None
-        """ID of the peer that this one replaced."""
+        """The peer ID of the earlier session that this session has replaced, or None."""
         self.state = PeerState.UNKNOWN
         self.suspended = False
-        """Whether the lease has expired and the session, still ESTABLISHED, is kept so that it can resume."""
+        """Whether the peer is unreachable, but its session is kept so that it can resume later.
+
+        This happens when the peer's lease expires. The state remains ESTABLISHED.
+        """
         self.suspended_at = 0.0
         self.interruption = ""
-        """Why the peer is known to be unreachable before its lease ends; empty if it is not."""
+        """The reason why the peer is known to be unreachable, such as a closed TCP connection, or empty.
+
+        If it is set, the node does not wait for the session's timeout (lease).
+        """
         self.challenge = b""
-        """While OPENING, what a peer must echo to continue an existing session at this address."""
+        """The random bytes that this node sends in its OPEN message to this address.
+
+        A peer that already has a session at another address echoes them, to prove that the session can move here.
+        """
         self.greeted = False
-        """While OPENING, whether the peer has sent a HELLO."""
+        """Whether the peer has answered a discovery message with a HELLO while the session is being opened."""
         self.spare = False
-        """While OPENING, whether the address is known to belong to a session that cannot move there."""
+        """Whether this entry is only a second address of a peer whose session cannot move to that address.
+
+        The entry stays in the state OPENING for a while, so that datagrams from the address do not start further
+        handshakes.
+        """
         self.path_check: PathCheck | None = None
         self.former_address: Hashable = None
-        """The address that the session left at `moved_at`."""
+        """The peer's previous address, if the session has moved to a new one. `moved_at` is the time of the move."""
         self.moved_at = -inf
         self.zhe = False
-        """Whether the peer is a zhe program, with fixed tables from which nothing can be withdrawn."""
+        """Whether the peer runs zhe, the C implementation of this protocol for small devices.
+
+        zhe ignores messages that withdraw a declaration.
+        """
         self.wants_all = True
-        """Whether the peer is sent all declarations, rather than those that concern it."""
+        """Whether the peer is sent all of this node's declarations, instead of only those that it needs."""
         self.keepalive = b""
-        """The peer's KEEPALIVE as a datagram; empty until the session is established."""
+        """The exact bytes of this peer's KEEPALIVE datagram, by which it is recognized without decoding.
+
+        It is empty until the session is established.
+        """
         self.client = False
-        """Whether the peer is a zhe program in client mode."""
+        """Whether the peer runs the zhe C library in client mode, in which it connects only to a broker."""
         self.shares_group = False
-        """Whether both nodes have the same multicast group, although the session may use TCP."""
+        """Whether the peer is in the same multicast group as this node.
+
+        This can be true even if their session uses TCP.
+        """
         self.in_group = False
         """Whether the peer is reached through the multicast group."""
         self.selective = False
         """Whether selective acknowledgements were negotiated."""
         self.number_bits = 0
-        """Sequence number width of this session, if it differs from the node's."""
+        """Number of bits in this session's sequence numbers, or 0 if the node's configured number applies."""
         self.path = CongestionController()
-        """Round-trip time and congestion window, shared by all conduits to this peer alone."""
+        """The round-trip time and congestion window of the network path to this peer.
+
+        The peer's unicast channel uses it. With selective acknowledgements, all channels that lead only to this peer
+        share it.
+        """
         self.tries = 0
-        """Unanswered OPENs."""
+        """Number of unanswered OPENs."""
         self.first_open_at = 0.0
         self.next_open = 0.0
         self.open_sent_at = -inf
@@ -170,28 +212,31 @@ class Peer:
         self.extras = NO_EXTRAS
         """The negotiated extensions."""
         self.long_conduit = -1
-        """The conduit with 28-bit sequence numbers, or -1."""
+        """The number of the channel with longer, 28-bit sequence numbers, or -1 if none was negotiated."""
         self.lease = inf
         """The lease that the peer advertised, in seconds."""
         self.heard = 0.0
         """Time of the last datagram from the peer."""
         self.progressed = 0.0
-        """Time at which part of an incomplete TCP frame last renewed the lease."""
+        """The last time at which part of an incomplete TCP frame counted as a sign of life from the peer."""
         self.answered = 0.0
         """Time of the last acknowledgement or PONG, which shows that the peer hears this node."""
         self.unresponsive = False
-        """Whether the peer has stopped answering, so that only an answer renews the lease."""
+        """Whether the peer has stopped answering this node's data and PINGs.
+
+        It may still send datagrams of its own, but those no longer keep its session alive.
+        """
         self.sent = 0.0
         """Time of the last unicast datagram to the peer."""
         self.established_at = 0.0
         self.reason = ""
-        """Cause of the expiry."""
+        """A description of why the session has ended, which is set by `expire`."""
         self.close_reason: int | None = None
         """Reason code of the CLOSE to send after expiry; None if the peer already knows or is unreachable."""
         self.replaced = False
-        """Whether a new session has already replaced this expired one."""
+        """Whether this session ended because a new session replaced it. No disconnection is reported then."""
         self.announced = False
-        """Whether the session has been reported to the `SessionListener`."""
+        """Whether the rest of the node (the `SessionListener`) knows that this session is established."""
         self._active = 0
         self._changed = changed
         self._lock = Lock()
@@ -213,7 +258,7 @@ class Peer:
 
     @property
     def resumable(self) -> bool:
-        """Whether the session outlasts an outage and follows an address change."""
+        """Whether the session can resume after an outage, and can continue if the peer's address changes."""
         return Extra.RESUMPTION in self.extras.offered
 
     @property
@@ -227,7 +272,7 @@ class Peer:
         return self.state is PeerState.EXPIRED
 
     def hear(self, now: float) -> None:
-        """Renew the lease."""
+        """Record that a datagram has arrived from the peer, which restarts the session's timeout (lease)."""
         self.heard = now
         if not self.unresponsive:
             self.interruption = ""
@@ -235,7 +280,11 @@ class Peer:
                 self._changed(self)
 
     def hear_part(self, now: float) -> bool:
-        """Renew the lease if a large frame is arriving slowly, and return whether it was time for that."""
+        """Renew the lease because part of a large TCP frame has arrived, and return whether it was renewed.
+
+        It is not renewed if that was done only recently, or if no complete datagram has arrived for
+        `MAX_FRAME_SECONDS`.
+        """
         is_due = now - max(self.heard, self.progressed) >= min(PROGRESS_SECONDS, self.lease / KEEPALIVES_PER_LEASE)
         if not (is_due and self.connected and self.takes_runs()) or now - self.heard > MAX_FRAME_SECONDS:
             return False
@@ -250,12 +299,16 @@ class Peer:
             self.hear(now)
 
     def interrupt(self, reason: str) -> None:
-        """End the lease early."""
+        """Mark the peer as unreachable for `reason`, without waiting for its lease to expire."""
         self.interruption = reason
         self._changed(self)
 
     def agree(self, extras: Extras) -> None:
-        """Store the negotiated extensions. Call this after setting `in_group`, before the session is established."""
+        """Store the protocol extensions that were negotiated with this peer.
+
+        Call this before the session is established. Set `in_group` first, because the size of sequence numbers depends
+        on it.
+        """
         self.extras = extras
         self.selective = Extra.SELECTIVE_ACKS in extras.offered
         if extras.number_bits == LONG_NUMBER_BITS:
@@ -264,19 +317,28 @@ class Peer:
                 self.number_bits = LONG_NUMBER_BITS
 
     def takes_runs(self) -> bool:
-        """Return whether the peer may now be sent runs of fragments, which fit only into the frames of TCP."""
+        """Return whether several fragments of a sample may be combined into one message to this peer.
+
+        That requires that the peer supports it, and that the session currently uses TCP.
+        """
         return isinstance(self.address, Locator) and Extra.FRAGMENT_RUNS in self.extras.offered
 
     def bits(self, conduit: int) -> int:
-        """Return the sequence number width of a conduit, or 0 for the node's."""
+        """Return the number of bits in a channel's sequence numbers.
+
+        The result is 0 if the node's configured number applies.
+        """
         return LONG_NUMBER_BITS if conduit == self.long_conduit else self.number_bits
 
     def acknowledges_selectively(self, conduit: int) -> bool:
-        """Return whether this node answers one of the peer's conduits with SACKs."""
+        """Return whether this node sends selective acknowledgements (SACK) for one of the peer's channels."""
         return self.selective and (not self.in_group or conduit == self.extras.conduits)
 
     def enter(self) -> bool:
-        """Start processing a datagram, or return False if there is no session. On success, call `leave` afterwards."""
+        """Record that a thread starts processing a datagram from this peer, and return True.
+
+        The thread must call `leave` when it has finished. Return False if the peer has no established session.
+        """
         with self._lock:
             if self.state is not PeerState.ESTABLISHED:
                 return False
@@ -284,14 +346,17 @@ class Peer:
             return True
 
     def leave(self) -> None:
-        """Finish processing a datagram."""
+        """Record that a thread has finished processing a datagram from this peer.
+
+        This is the counterpart of `enter`.
+        """
         with self._lock:
             self._active -= 1
             if self.state is PeerState.EXPIRED:
                 self._changed(self)
 
     def establish(self) -> bool:
-        """Mark the session as established, or return False if it has expired in the meantime."""
+        """Mark the session as established and return True, unless it is already established or has ended."""
         with self._lock:
             if self.state not in {PeerState.UNKNOWN, PeerState.OPENING}:
                 return False
@@ -316,7 +381,7 @@ class PeerTable:
         self.group_sent = 0.0
         """Time of the last multicast datagram."""
         self.changed: deque[Peer] = deque()
-        """Peers that housekeeping has to look at, possibly more than once."""
+        """The peers whose state has changed since the last housekeeping step. One may be listed more than once."""
         self._size = size
         self._slots: Slots[Peer] = Slots()
         self._by_id: dict[bytes, Peer] = {}
@@ -329,7 +394,7 @@ class PeerTable:
         return iter(self._slots.all())
 
     def last_sent(self, peer: Peer) -> float:
-        """Return the time of the last datagram that was meant to reach a peer."""
+        """Return when this node last sent a datagram to a peer, directly or through its multicast group."""
         return max(peer.sent, self.group_sent) if peer.in_group else peer.sent
 
     def at(self, index: int) -> Peer | None:
@@ -345,7 +410,10 @@ class PeerTable:
         return self._by_address.get(address)
 
     def add(self, address: Hashable, session: int) -> Peer | None:
-        """Add a peer, taking over the address from any other peer. Return None if all slots are used."""
+        """Add a peer at `address` and return it, or return None if the table is full.
+
+        If another peer has the same address, lookups by that address find the new peer from now on.
+        """
         if len(self._slots) >= self._size:
             return None
         peer = self._slots.add(lambda index: Peer(index, address, session, self.changed.append))
@@ -368,13 +436,13 @@ class PeerTable:
         self._by_address[address] = peer
 
     def detach(self, peer: Peer) -> None:
-        """Remove a peer from the ID and address indexes, but keep its slot."""
+        """Make a peer impossible to look up by ID or address. It keeps its index in the table until it is removed."""
         self._forget_address(peer)
         if self._by_id.get(peer.peer_id) is peer:
             del self._by_id[peer.peer_id]
 
     def remove(self, peer: Peer) -> None:
-        """Free the peer's slot."""
+        """Free the peer's entry in the table."""
         self.detach(peer)
         self._slots.remove(peer.index)
 

@@ -1,7 +1,8 @@
-"""Remembers the zhe programs that were sent a CLOSE so that they start afresh.
+"""Remembers which devices that run the zhe C library were sent a CLOSE to force a new session.
 
-zhe takes an OPEN or ACCEPT from a known address or ID as part of its existing session, and does not repeat its
-declarations. A node that restarted within its lease must therefore close that session before it opens one.
+When this node restarts, such a device may still have its old session with it. The device would treat a new handshake
+from the same address or ID as part of that session, and would not send its declarations again. So this node must close
+the old session before it opens a new one.
 """
 
 from __future__ import annotations
@@ -16,36 +17,55 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.session.settings import SessionSettings
 
 REMEMBERED_SECONDS = 60.0
-"""Time for which a reset counts: longer than a narrow-band client repeats its OPEN."""
+"""Seconds for which a node remembers that it has told a zhe device to start a new session.
+
+This is longer than a slow device in client mode keeps repeating its OPEN message.
+"""
 
 
 class PlainResets:
-    """The latest resets by address, at most one per peer slot."""
+    """Remembers when each device that runs the zhe C library was last told to restart its session.
+
+    The node does that by sending a CLOSE message. Devices are identified by address.
+    """
 
     def __init__(self, settings: SessionSettings) -> None:
         self._settings = settings
         self._resets: dict[Hashable, tuple[float, bool]] = {}
 
     def record(self, address: Hashable, now: float, *, client: bool) -> None:
-        """Record a reset. `client` means that the program has scouted for a broker only."""
+        """Record that the device at `address` was sent a CLOSE, to make it start a new session.
+
+        `client` means that the device runs the zhe C library in client mode, in which it connects only to a broker.
+        """
         self._resets.pop(address, None)
         self._resets[address] = now, client
         if len(self._resets) > self._settings.max_peers:
             del self._resets[next(iter(self._resets))]
 
     def in_progress(self, address: Hashable, now: float) -> bool:
-        """Return whether datagrams that the program sent before the reset may still arrive."""
+        """Return whether the device at this address was told to restart its session only a moment ago.
+
+        Datagrams from its old session may then still arrive.
+        """
         return self._age(address, now) < self._settings.open_interval
 
     def is_client(self, address: Hashable, now: float) -> bool:
-        """Return whether the program at this address has recently scouted for a broker only."""
+        """Return whether the device at this address was recently seen in the client mode of the zhe library.
+
+        In that mode, its discovery messages ask only for a broker.
+        """
         return self._age(address, now) < REMEMBERED_SECONDS and self._resets[address][1]
 
     def is_needed(self, opening: Peer, now: float) -> bool:
-        """Return whether a zhe program that accepted an OPEN may have done so within an earlier session.
+        """Return whether a device that runs the zhe C library must be sent a CLOSE to end an earlier session.
 
-        Its HELLO shows that it had none at this address. It may still have one with this ID, if the ID is reused.
-        Within a session, it addresses the ACCEPT to the ID of that session, whoever sent the OPEN.
+        Call this when the device has answered this node's OPEN with an ACCEPT. That does not prove that the session is
+        new, because zhe also accepts an OPEN as part of a session that it already has. It then addresses the ACCEPT to
+        the peer ID of that session, whoever sent the OPEN.
+
+        If the device has sent a HELLO, it had no session with this node's address. It may still have one with this
+        node's ID, if the node keeps its ID across restarts. A CLOSE is then needed too, unless one was sent recently.
         """
         if not self._settings.extended:
             return False

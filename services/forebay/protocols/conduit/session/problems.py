@@ -1,4 +1,4 @@
-"""Counts what keeps peers out, ends their sessions or keeps samples from them, and reports it at a limited rate."""
+"""Counts problems with peers, such as refused or lost sessions, and reports them at a limited rate."""
 
 from __future__ import annotations
 
@@ -46,21 +46,21 @@ class ProblemKind(StrEnum):
 
 
 Report = Callable[["Peer", ProblemKind, str], None]
-"""Records a problem with a peer and its cause."""
+"""The type of a callback that records a problem. It takes the peer, the kind of problem and its cause."""
 
 
 class PeerProblem(NamedTuple):
-    """One occurrence of a problem."""
+    """One occurrence of a problem with a peer, such as a refused or lost session."""
 
     kind: ProblemKind
     address: Hashable
     peer_id: bytes
-    """Empty if it is not known."""
+    """The peer's ID; empty if it is not known."""
     cause: str
 
 
 class PeerProblems:
-    """Any thread may record a problem. Housekeeping takes the reports."""
+    """Counts problems with peers and limits the rate of their reports. Any thread may record one."""
 
     def __init__(self) -> None:
         self.counts: Counter[ProblemKind] = Counter()
@@ -68,12 +68,15 @@ class PeerProblems:
         self._report_at: dict[ProblemKind, float] = {}
 
     def record(self, kind: ProblemKind, address: Hashable, peer_id: bytes, cause: str) -> None:
-        """Count a problem. Of several between two reports, the latest is reported."""
+        """Count a problem with a peer, and save it for the next rate-limited report.
+
+        If several problems of one kind occur between two reports, only the latest is reported.
+        """
         self.counts[kind] += 1
         self._unreported[kind] = PeerProblem(kind, address, peer_id, cause)
 
     def due(self) -> float:
-        """Return the time at which `take` next returns a problem."""
+        """Return the time at which the rate limit next allows reporting a recorded problem, or infinity."""
         if not self._unreported:
             return inf
         return min(self._report_at.get(kind, -inf) for kind in list(self._unreported))

@@ -1,9 +1,10 @@
-"""Timer-driven session work: scouting, OPEN retries, lease expiry, suspension, keepalives and cleanup.
+"""Runs the session timers: discovery, handshake retries, lease expiry, keepalives and cleanup.
 
-- When its lease expires, a resumable session is suspended and keeps its unacknowledged samples. Any other ends.
-- A suspended session resumes when its peer is heard again, and ends after the resume period. `SessionManager` ends it
-  earlier if a new peer needs its slot.
-- Expired peers are removed before new ones are added, so that a session never overlaps the one that it replaces.
+- A peer's lease expires when the peer has been silent for too long. If the session supports resuming, it is then
+  suspended and keeps its unacknowledged samples. Otherwise it ends.
+- A suspended session resumes when its peer shows that it still has the session. It ends after `resume_period`, or
+  earlier if a new peer needs its place within `max_peers`.
+- Ended sessions are removed before new ones are added, so a session never overlaps the one that it replaces.
 """
 
 from __future__ import annotations
@@ -25,12 +26,18 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.session.session_manager import SessionManager
 
 KEEPALIVE_SLACK = 1 / 16
-"""Part of the interval by which a keepalive may be early, so that those of many peers share one wake-up."""
+"""Fraction of the keepalive interval by which a keepalive may be sent early.
+
+One timer wake-up can then send the keepalives for many peers.
+"""
 MAX_STALE_TIMERS = 64
 
 
 class SessionListener(Protocol):
-    """Callbacks for session changes. Only housekeeping calls them."""
+    """Callbacks for when a peer's session is established, suspended, resumed or ended.
+
+    They are called only from the node's periodic timer step (housekeeping).
+    """
 
     def add_peer(self, peer: Peer, now: float) -> None:
         """Add a newly established peer to the conduits and send it the declarations."""
@@ -45,11 +52,11 @@ class SessionListener(Protocol):
         ...
 
     def resume_peer(self, peer: Peer, now: float) -> None:
-        """Undo `suspend_peer`."""
+        """Resume sending to a peer that has returned after an outage had suspended its session."""
         ...
 
     def notify(self, event: PeerEvent) -> None:
-        """Report an event to the node's owner."""
+        """Tell the application that runs this node that a peer has connected, disconnected or reconnected."""
         ...
 
 
@@ -62,20 +69,27 @@ class SessionHousekeeper:
         self._scouts = 0
         self._keepalive_interval = sessions.settings.keepalive_interval
         self._timers: list[tuple[float, int, Peer]] = []
-        """A heap. Traffic only postpones a peer's work, so its timer is corrected when it fires."""
+        """A heap of the times at which each peer next needs a keepalive, a retry or a lease check.
+
+        Entries are not updated for each datagram, because traffic can only move those times later. A timer that fires
+        too early is simply rescheduled.
+        """
         self._due: dict[Peer, float] = {}
-        """The time of each peer's timer. Other entries of the heap are stale."""
+        """The time of each peer's next timer. An entry in the timer heap is outdated if its time differs from this."""
         self._order = count()
         self._next_scout = inf if sessions.settings.scout_interval == inf else -inf
 
     def seek(self, addresses: Sequence[Hashable]) -> None:
-        """Replace the addresses that are scouted by unicast. New ones are scouted immediately."""
+        """Replace the addresses to which discovery messages are sent by unicast. New ones get one immediately."""
         if not set(addresses).issubset(self._sessions.static_peers):
             self.restart_scouting()
         self._sessions.seek(addresses)
 
     def restart_scouting(self) -> None:
-        """Scout at once, and count the SCOUTs from zero, unless scouting is disabled."""
+        """Restart peer discovery: send a SCOUT message at once, and count toward `scout_count` from zero.
+
+        This does nothing if discovery is disabled.
+        """
         if self._sessions.settings.scout_interval < inf:
             self._scouts, self._next_scout = 0, -inf
 
@@ -113,7 +127,11 @@ class SessionHousekeeper:
         return min(self._next_scout, timers[0][0] if timers else inf)
 
     def _take_due(self, now: float) -> dict[Peer, float]:
-        """Return the peers to look at, each with the time up to which its keepalive is sent now."""
+        """Remove and return the peers whose timers are due or whose state has changed.
+
+        Each peer is mapped to a cutoff time. A keepalive that is due before the cutoff is sent now, slightly early, so
+        that many peers share one wake-up.
+        """
         timers, changed = self._timers, self._sessions.peers.changed
         found: dict[Peer, float] = {}
         while changed:
@@ -132,7 +150,7 @@ class SessionHousekeeper:
             self._due[peer] = due
             heappush(self._timers, (due, next(self._order), peer))
         if len(self._timers) > 2 * len(self._due) + MAX_STALE_TIMERS:
-            self._timers = [each for each in self._timers if self._due.get(each[2]) == each[0]]
+            self._timers = [timer for timer in self._timers if self._due.get(timer[2]) == timer[0]]
             heapify(self._timers)
 
     def _ends(self, peer: Peer) -> float:
@@ -230,7 +248,10 @@ class SessionHousekeeper:
         return [address for address, peer in found if peer is None or not peer.connected]
 
     def _keep_alive(self, peers: dict[Peer, float], now: float) -> list[AddressedMessage]:
-        """Send the keepalives that are due, by multicast if several members of the group need one, and set timers."""
+        """Return the keepalive messages that are due for these peers, and schedule each peer's next timer.
+
+        If several members of the multicast group need a keepalive, one multicast message serves them all.
+        """
         interval, silent = self._keepalive_interval, []
         for peer, horizon in peers.items():
             if peer.state is PeerState.OPENING:

@@ -1,12 +1,18 @@
-"""Handling of received session messages: SCOUT, HELLO, OPEN, ACCEPT, CLOSE and KEEPALIVE.
+"""Handles received session messages: SCOUT, HELLO, OPEN, ACCEPT, CLOSE and KEEPALIVE.
 
-zhe identifies neither itself in a SCOUT nor its session, and does not repeat its declarations within a session. A reset
-(CLOSE, twice, then HELLO) is therefore the only way to get them again. These cases apply only to zhe programs:
+A node looks for peers with SCOUT, and they answer with HELLO. OPEN and ACCEPT then establish a session.
 
-- A SCOUT from an address without a session gets a reset, which ends any session from before this node restarted.
-- An ACCEPT that may belong to an earlier session gets a reset. A client ignores its HELLO and scouts again.
-- A SCOUT from an established peer gets a SCOUT, which zhe answers with HELLO only if it has restarted.
-- A SCOUT for brokers only marks a client. It gets a reset, and an existing session at its address ends.
+Programs that use the zhe C library need special handling. Their messages do not show which session they belong to, and
+they send their declarations only once per session. To get the declarations again, this node resets the program: it
+sends CLOSE twice, and then HELLO. The rules for zhe programs are:
+
+- A SCOUT from an address without a session causes a reset. The program may still have a session from before this node
+  restarted.
+- An ACCEPT that may belong to an earlier session causes a reset. A program in client mode ignores the HELLO of that
+  reset, and sends a new SCOUT.
+- A SCOUT from a connected peer is answered with a SCOUT. The program replies with HELLO only if it has restarted.
+- A SCOUT that looks only for brokers comes from a program in client mode. It causes a reset, and ends any session at
+  its address.
 """
 
 from __future__ import annotations
@@ -81,18 +87,28 @@ if TYPE_CHECKING:
 
 MAX_OWN_ADDRESSES = 16
 GROUP_SILENCE = 4.0
-"""Seconds without a datagram to the group, just over the default scout interval, after which a node counts as idle."""
+"""Seconds after this node's last multicast datagram from which it answers a SCOUT with a keepalive.
+
+This applies to connected members of the multicast group, for whom a recent multicast datagram has the same effect. The
+value is slightly longer than the interval between discovery messages.
+"""
 MIN_OPEN_INTERVAL = 0.1
 """Minimum seconds between OPENs to a peer that is known to be reachable."""
 MAX_PING_HASH = 0xFFFF
 CLOSE_COPIES = 2
-"""Times that the CLOSE which resets a zhe program is sent. Nothing acknowledges it."""
+"""Number of copies of the CLOSE message that are sent to make a zhe device start a new session.
+
+A CLOSE is not acknowledged, so it is sent more than once in case a copy is lost.
+"""
 CLIENT_NUMBER_BITS = range(7, LONG_NUMBER_BITS + 1)
-"""Sequence number widths that a zhe client may choose, as it shares no conduit with other peers."""
+"""The sequence number sizes, in bits, that a device running the zhe C library in client mode may use.
+
+Other peers must all use this node's size. A client need not, because it shares no channel with other peers.
+"""
 
 
 class Audience(Enum):
-    """Destination of a message that is not sent to a single address."""
+    """A destination of a session message that stands for several nodes, namely the multicast group."""
 
     GROUP = "group"
     """The multicast group."""
@@ -103,21 +119,23 @@ class AddressedMessage(NamedTuple):
 
     message: SessionMessage
     to: Hashable
-    """An address, or an `Audience`."""
+    """Where to send the message: a network address, or `Audience.GROUP` for the multicast group."""
     receiver: bytes = b""
     """ID of the only peer that may accept the message; empty for any."""
 
 
 class SessionManager:
-    """The session state machine of a node.
+    """The state machine that opens, moves and ends a node's sessions with its peers.
 
-    Its methods only move a peer to OPENING, ESTABLISHED or EXPIRED. The caller then wakes housekeeping, which carries
-    out the consequences. The `on_` methods return the replies to send.
+    Its methods change a peer's state only to OPENING, ESTABLISHED or EXPIRED. The caller must then wake the node's
+    housekeeping, which sets up or removes the peer's channels and declarations. The `on_` methods handle a received
+    message and return the replies to send.
     """
 
     def __init__(self, settings: SessionSettings, number_bits: int, random: Random, conduits: int = 0) -> None:
-        """`number_bits` is the sequence number width that all peers must share; `conduits` counts the multicast
-        ones.
+        """Create the state machine for a node with `conduits` multicast conduits.
+
+        `number_bits` is the sequence number width that all peers must share.
         """
         self.settings = settings
         self._limit = PeerLimit(settings.max_peers)
@@ -125,29 +143,43 @@ class SessionManager:
         self.fresh: deque[Peer] = deque()
         """Newly established peers that housekeeping has not processed yet."""
         self.static_peers: dict[Hashable, bytes] = dict.fromkeys(settings.static_peers, b"")
-        """The addresses that are scouted by unicast, each with the ID of the last node that has answered there."""
+        """The configured peers' addresses, each with the ID of the last node that has answered there."""
         self._last_hash = 0
         self._pinged = self._number_static_peers()
-        """The UDP addresses among `static_peers`, by the hash of the PINGs that are sent to each."""
+        """Maps the number in a PING to the configured peer address (UDP) to which that PING is sent.
+
+        The PONG repeats the number, and so shows which address was reached.
+        """
         self.refused = 0
-        """Peers refused because no slot was free or their protocol parameters differ."""
+        """Number of times that a peer was refused, because of `max_peers` or incompatible protocol parameters."""
         self.problems = PeerProblems()
         self.resumed = 0
         """Sessions that continued after an outage."""
         self.moved = 0
-        """Sessions that followed their peer to another address."""
+        """Number of times that a session has moved to another address of its peer."""
         self.local_addresses: LocalAddresses | None = None
-        """Set by a transport that listens on several addresses."""
+        """Chooses the address to answer a peer from. It is set by a transport that listens on several addresses."""
         self.sender: Device | None = None
-        """The device whose message is being handled, or was last. A session that the message opens belongs to it."""
+        """The device that sent the message which is being handled, or None if the sender is not a device.
+
+        If that message opens a session, the session is bound to this device. The value stays set until the next
+        message.
+        """
         self.lock = Lock()
-        """Held while handling a session message or housekeeping, never while samples are received or written."""
+        """The lock that is held while a session message is handled, and while the session timers run.
+
+        Writing a sample, or receiving one in an established session, does not acquire it. However, removing a peer
+        under this lock can continue writes that were waiting for space in a transmit window.
+        """
         self._number_bits = number_bits
         self._random = random
         self._resets = PlainResets(settings)
         self._own_addresses: deque[Hashable] = deque(maxlen=MAX_OWN_ADDRESSES)
         self._echoed: deque[Hashable] = deque(maxlen=MAX_OWN_ADDRESSES)
-        """The sources of this node's own datagrams that have been answered."""
+        """The source addresses of datagrams that this node has sent to itself and has already answered.
+
+        Each address is answered only once, so that the node does not keep replying to its own replies.
+        """
         self._session = settings.first_session(random)
         self._properties = settings.properties
         if number_bits != DEFAULT_NUMBER_BITS:
@@ -172,7 +204,10 @@ class SessionManager:
         return Close(self.settings.peer_id, reason)
 
     def keepalive_message(self, source: Hashable) -> AddressedMessage:
-        """Build a KEEPALIVE. A peer that has no session responds by opening one."""
+        """Build a KEEPALIVE message for the address `source`.
+
+        If the node at that address has no session with this one, it responds by opening a session.
+        """
         return AddressedMessage(KeepAlive(self.settings.peer_id), source)
 
     def close(self, reason: str, *, peer_id: bytes | None = None, address: Hashable = None) -> None:
@@ -192,7 +227,10 @@ class SessionManager:
             peer.expire(reason, CloseReason.OK)
 
     def hold_off(self, address: Hashable, now: float) -> None:
-        """Keep the last datagrams of a session that was closed for an error from opening the next at once."""
+        """Briefly refuse to open a session with an address, after its session was closed because of an error.
+
+        Otherwise, delayed datagrams of the old session would make this node open a new one.
+        """
         self._resets.record(address, now, client=False)
 
     def at(self, source: Hashable) -> Peer | None:
@@ -201,7 +239,10 @@ class SessionManager:
         return peer if peer and peer.state is PeerState.ESTABLISHED else None
 
     def seek(self, addresses: Iterable[Hashable]) -> None:
-        """Replace `static_peers`, and keep what is known about the addresses."""
+        """Replace the list of configured peer addresses.
+
+        For an address that stays in the list, keep the ID of the node that last answered there.
+        """
         # A suspended session counts too, because it can resume without a handshake.
         established = (peer for peer in self.peers if peer.state is PeerState.ESTABLISHED)
         known = self.static_peers | {peer.address: peer.peer_id for peer in established}
@@ -210,7 +251,11 @@ class SessionManager:
         self._echoed.clear()
 
     def _number_static_peers(self) -> dict[int, Hashable]:
-        """Give each UDP address a new hash, so that a late PONG is not attributed to another address."""
+        """Assign a new number to each configured UDP peer address, and return the addresses by number.
+
+        A PING to an address carries its number, and the PONG repeats it. The numbers are new each time, so that a late
+        PONG is not attributed to the wrong address.
+        """
         numbered: dict[int, Hashable] = {}
         for address in self.static_peers:
             if not isinstance(address, Locator):
@@ -220,9 +265,11 @@ class SessionManager:
         return numbered
 
     def identifying_pings(self) -> list[AddressedMessage]:
-        """Build a PING for each of `static_peers` that may be another address of a connected peer.
+        """Build PINGs that find out whether configured addresses belong to peers that are already connected.
 
-        Such a peer ignores a SCOUT, or replies from the address of its session. Only a PONG tells what it replies to.
+        A peer can have several addresses, but its session uses only one. At its other addresses, it ignores discovery
+        messages or answers them from the session's address. A PONG repeats a number from the PING, and so shows which
+        address the peer was reached at.
         """
         pings = [
             AddressedMessage(Ping(number), address)
@@ -232,13 +279,21 @@ class SessionManager:
         return pings if pings and any(peer.connected for peer in self.peers) else []
 
     def on_pong(self, message: Pong, source: Hashable) -> list[AddressedMessage]:
-        """Handle a PONG: if it answers one of `identifying_pings`, its sender is the node at the pinged address."""
+        """Handle a PONG.
+
+        If it answers a PING that was sent to a configured peer address, record that the sender is the node at that
+        address.
+        """
         if message.hash in self._pinged and (peer := self.at(source)):
             self._identify(self._pinged[message.hash], peer.peer_id)
         return []
 
     def reaches(self, address: Hashable) -> bool:
-        """Return whether the node at one of `static_peers` is this node, or is connected at any of its addresses."""
+        """Return whether a configured peer address needs no new session.
+
+        That is the case if the address belongs to this node itself, or to a connected peer. A device must be connected
+        at this address. Any other peer may be connected at any address.
+        """
         peer_id = self.static_peers.get(address, b"")
         peer = self.peers.by_id(peer_id) if peer_id else None
         # A device without a key can use the ID of a node that is absent.
@@ -250,9 +305,11 @@ class SessionManager:
             self.static_peers[address] = peer_id
 
     def on_own_datagram(self, source: Hashable) -> list[AddressedMessage]:
-        """Handle a datagram that this node has sent to itself, as it does if it is among its own `static_peers`.
+        """Handle a datagram that this node has sent to itself, because its own address is in `static_peers`.
 
-        The source may differ from the address that was scouted, as with TCP. A reply comes back from that address.
+        The goal is to find out which configured address is its own. The datagram's source address may not be that one,
+        for example over TCP. So the node replies once to the source, and that reply arrives from the configured
+        address.
         """
         self._identify(source, self.settings.peer_id)
         if source in self._echoed or all(self.static_peers.values()):
@@ -261,7 +318,11 @@ class SessionManager:
         return [self.keepalive_message(source)]
 
     def on_scout(self, scout: Scout, source: Hashable, now: float) -> list[AddressedMessage]:
-        """Reply to a SCOUT with HELLO, or with a keepalive if its sender may have missed that it has a session."""
+        """Handle a discovery message (SCOUT), and return the replies.
+
+        A sender without a session gets a HELLO. A sender that already has a session may get a KEEPALIVE instead, in
+        case the ACCEPT that established the session was lost.
+        """
         scouter = read_peer_id(scout.properties)
         client = scouter is None and scout.mask == Role.BROKER
         if self._is_own(scouter, source):
@@ -285,7 +346,10 @@ class SessionManager:
         return [AddressedMessage(Hello(self.settings.role, self.settings.locators), source)]
 
     def _on_plain_scout(self, source: Hashable, now: float, *, client: bool) -> list[AddressedMessage]:
-        """Handle the SCOUT of a zhe program, which says neither who sends it nor whether it has a session."""
+        """Handle a discovery message (SCOUT) from a program that uses the zhe C library.
+
+        Such a SCOUT has no peer ID, and does not show whether the program still has a session with this node.
+        """
         if peer := self.at(source):
             if now - peer.established_at < self.settings.open_interval:
                 return []
@@ -300,14 +364,21 @@ class SessionManager:
         return self._reset(source, now, client=client)
 
     def _reset(self, source: Hashable, now: float, *, client: bool) -> list[AddressedMessage]:
-        """End any session that a zhe program has kept with this node's address or ID, and invite it to a new one."""
+        """Return the messages that make a program which uses the zhe C library start a new session.
+
+        CLOSE messages end any session that it still has with this node's address or ID. A HELLO then invites it to open
+        a new one.
+        """
         self._resets.record(source, now, client=client)
         role = self.settings.role | Role.BROKER if client else self.settings.role
         close = AddressedMessage(self.close_message(CloseReason.OK), source)
         return [*[close] * CLOSE_COPIES, AddressedMessage(Hello(role, self.settings.locators), source)]
 
     def on_hello(self, hello: Hello, source: Hashable, now: float) -> list[AddressedMessage]:
-        """Handle a HELLO, which means that the sender has no session with this node, or had none when it was sent."""
+        """Handle a HELLO, the reply to a discovery message, and open a session with its sender if necessary.
+
+        A HELLO means that its sender had no session with this node at the time of sending.
+        """
         if source in self._own_addresses or not hello.mask & self.settings.seeks:
             return []
         peer = self.at(source)
@@ -320,7 +391,7 @@ class SessionManager:
         return self._open(source, now, self._replace(peer), greeted=True)
 
     def open_session(self, source: Hashable, now: float) -> list[AddressedMessage]:
-        """Start opening a session with a node that assumes one, although there is none at its address."""
+        """Start a handshake with a node that has sent data from an address that has no session."""
         return [] if self._resets.in_progress(source, now) else self._open(source, now)
 
     def _open(
@@ -383,7 +454,10 @@ class SessionManager:
         return [AddressedMessage(self._accept_message(peer), source, peer.peer_id)]
 
     def on_accept(self, message: Accept, source: Hashable, now: float) -> list[AddressedMessage]:
-        """Handle an ACCEPT: establish the session, or reopen it if the peer turns out to have a different one."""
+        """Handle a peer's ACCEPT, which answers this node's OPEN, by establishing the session.
+
+        If the message shows that the peer has a different session than this node, start a new handshake.
+        """
         peer = self.peers.by_address(source)
         if peer is None or peer.expired or message.accepter == self.settings.peer_id:
             return []
@@ -415,7 +489,10 @@ class SessionManager:
         return []
 
     def _has_crossed(self, opening: Peer, accepted: Peer, now: float) -> bool:
-        """Return whether both nodes have opened a session at the same time, on different paths. The lower ID wins."""
+        """Return whether this node and a peer have each opened a session at once, over different addresses.
+
+        The caller then keeps the session that was opened by the node with the lower peer ID.
+        """
         return (
             accepted.remote_session is not None
             and is_later(accepted.session, opening.session)
@@ -423,7 +500,11 @@ class SessionManager:
         )
 
     def _on_resume(self, opening: Peer, message: Accept, proof: bytes, now: float) -> list[AddressedMessage]:
-        """Handle the answer to a challenge: the peer has a session, and can also be reached at this address."""
+        """Handle an ACCEPT that asks to continue an existing session at another address.
+
+        The ACCEPT must echo the random challenge from this node's OPEN. That proves that the peer of the existing
+        session is reachable at the new address.
+        """
         if opening.state is not PeerState.OPENING or not opening.challenge or not proof.startswith(opening.challenge):
             return []
         peer = self._established(message.accepter) or self._establish_accepted(opening, message, proof, now)
@@ -439,7 +520,12 @@ class SessionManager:
         return self._choose_path(peer, opening, now)
 
     def _establish_accepted(self, opening: Peer, message: Accept, proof: bytes, now: float) -> Peer | None:
-        """Establish the session that a proof names, if its ACCEPT is lost or late on another path."""
+        """Establish a session that the peer has accepted at another address, but whose ACCEPT is lost or late.
+
+        This node may be opening sessions with one peer at two addresses. The ACCEPT `message` from the second address
+        names the session that the peer has already accepted at the first. Return that session's `Peer`. Return None if
+        this node is not opening that session, or is at its limit of peers.
+        """
         if self._limit.is_reached:
             return None
         for other in self.peers:
@@ -455,7 +541,10 @@ class SessionManager:
         return None
 
     def _choose_path(self, peer: Peer, opening: Peer, now: float) -> list[AddressedMessage]:
-        """Move a session to the address of an answered challenge, or check its path first: see `paths`."""
+        """Decide whether to move a peer's session to another address, where it has answered a handshake.
+
+        The session may move at once. Otherwise, PINGs first test whether its current address still works.
+        """
         address = opening.address
         self._identify(address, peer.peer_id)
         if not can_move(peer, address):
@@ -479,7 +568,7 @@ class SessionManager:
             peer.path_check.candidate = candidate
 
     def continue_check(self, peer: Peer, check: PathCheck, now: float) -> list[AddressedMessage]:
-        """Send the next PING of a check that is due, or end the check."""
+        """Send the next PING that tests a session's network path, or end that test."""
         is_answered = peer.answered > check.started
         if not is_answered and now < check.ends:
             check.next_ping = now + self.settings.open_interval / PINGS_PER_INTERVAL
@@ -499,7 +588,10 @@ class SessionManager:
         return [self.keepalive_message(peer.address)]
 
     def _open_instead(self, address: Hashable, now: float) -> list[AddressedMessage]:
-        """Open a session without a challenge, so that the peer replaces the one that it has."""
+        """Start opening a new session at `address`, for a peer whose existing session cannot move there.
+
+        The OPEN does not offer to continue the existing session, so the peer replaces that session.
+        """
         if spare := self.peers.by_address(address):
             spare.expire("replaced by a new session")
         opening = self._add(address)
@@ -521,7 +613,11 @@ class SessionManager:
         return []
 
     def on_keepalive(self, message: KeepAlive, source: Hashable, now: float) -> list[AddressedMessage]:
-        """Handle a KEEPALIVE: renew the lease, and follow the peer if its address changed."""
+        """Handle a KEEPALIVE, which renews its sender's lease.
+
+        If it comes from a new address, the session moves there, either at once or after a handshake has confirmed the
+        address. If the sender has no session, this node starts to open one.
+        """
         if self._is_own(message.peer_id, source):
             return []
         if peer := self._established(message.peer_id):
@@ -549,7 +645,10 @@ class SessionManager:
         return peer_id == self.settings.peer_id
 
     def _resend_open(self, peer: Peer, now: float) -> list[AddressedMessage]:
-        """Resend OPEN to a peer that is evidently reachable, unless one was just sent. It does not count as a try."""
+        """Send the OPEN message again to a peer that has just been heard from, unless one was sent very recently.
+
+        This does not count toward the limit `open_tries`.
+        """
         return [self._open_message(peer, now)] if now >= peer.open_sent_at + MIN_OPEN_INTERVAL else []
 
     def _open_message(self, peer: Peer, now: float) -> AddressedMessage:
@@ -582,11 +681,11 @@ class SessionManager:
         return not _same_incarnation(peer, session) and not self._is_young(peer, now)
 
     def _is_young(self, peer: Peer, now: float) -> bool:
-        """Return whether OPENs from before the session was established may still arrive."""
+        """Return whether a session is so new that delayed OPEN messages from its handshake may still arrive."""
         return now - peer.established_at < 2 * self.settings.open_interval
 
     def _is_duplicate(self, peer: Peer, session: int | None, source: Hashable, now: float) -> bool:
-        """Return whether an OPEN from an established peer belongs to the current session or an earlier one."""
+        """Return whether an OPEN from a connected peer is a repeated or delayed one, not a new session request."""
         if session is None:
             # No session number. The peer repeats its OPEN at intervals until it receives the reply.
             return peer.address == source and self._is_young(peer, now)
@@ -600,7 +699,11 @@ class SessionManager:
         return [AddressedMessage(self._accept_message(peer), source, peer.peer_id)]
 
     def _slot_for(self, known: Peer | None, peer_id: bytes, source: Hashable) -> Peer | None:
-        """Return the peer entry for a new session: the one being opened at this address, or else a new one."""
+        """Return the peer table entry for a session that a peer is opening, or None if the table is full.
+
+        If this node is already opening a session at that address, its entry is reused. Otherwise a new entry is added,
+        and replaces any session with that address or peer.
+        """
         at = self.peers.by_address(source)
         if known is None and at and at.state is PeerState.OPENING:
             return at
@@ -623,7 +726,7 @@ class SessionManager:
         return peer
 
     def _refuse_at_limit(self, source: Hashable, peer_id: bytes) -> list[AddressedMessage]:
-        """Refuse a new peer, and give up any attempt to open a session with it."""
+        """Refuse a new peer because the maximum number of peers is reached. Cancel any handshake with it."""
         if opening := self.peers.by_address(source):
             opening.expire("the limit of peers is reached")
             self.peers.detach(opening)
@@ -637,11 +740,18 @@ class SessionManager:
         self._limit.refuse(source, peer_id)
 
     def _reopen(self, peer: Peer, now: float) -> list[AddressedMessage]:
-        """Replace a session after finding a different peer, or a different session, at its address."""
+        """End a session and start opening a new one at the same address.
+
+        Call this when a message shows that the address now belongs to another peer, or that the peer has another
+        session.
+        """
         return self._open(peer.address, now, self._replace(peer))
 
     def _replace(self, peer: Peer) -> bytes | None:
-        """End a session in favor of a new one. Return the peer's ID if it still counts as connected."""
+        """End a peer's session because the peer is starting a new one.
+
+        Return the peer's ID. Return None if the ID is unknown, or if an outage had already suspended the old session.
+        """
         if peer.state is PeerState.ESTABLISHED:
             cause = "the peer has restarted or lost its session"
             self.problems.record(ProblemKind.RECONNECTED, peer.address, peer.peer_id, cause)

@@ -23,15 +23,18 @@ class SessionSettings:
     """Discovery and session settings of a node. Times are in seconds."""
 
     peer_id: bytes
-    """This node's ID, 1 to 16 bytes. It must differ for each start, unless `incarnation` distinguishes the starts."""
+    """This node's ID, 1 to 16 bytes.
+
+    Peers must be able to notice a restart. So either use a new ID for each start, or increase `incarnation`.
+    """
     incarnation: int = 0
     """A number from 0 to 2^32 - 1 that increases with each start of a node with this ID."""
     lease: float = 5.0
-    """Time that peers consider this node alive after its last datagram; 0 never expires."""
+    """Seconds for which peers consider this node alive after its last datagram. 0 means forever."""
     role: Role = Role.PEER
     """The role that this node advertises."""
     seeks: Role = Role.PEER | Role.BROKER
-    """The roles that this node scouts for."""
+    """The roles that this node's discovery messages (SCOUT) look for in other nodes."""
     scout_interval: float = 3.0
     """Time between SCOUTs; infinity disables scouting."""
     scout_count: int = 0
@@ -47,17 +50,29 @@ class SessionSettings:
     locators: tuple[str, ...] = ()
     """Addresses advertised in HELLO and OPEN."""
     properties: Properties = ((12, b"\x02\x03"),)
-    """Properties sent with OPEN and ACCEPT. The default matches zhe."""
+    """Additional properties to send in the handshake messages OPEN and ACCEPT.
+
+    The default is what the zhe C library sends.
+    """
     extras: Extras = NO_EXTRAS
     """Extensions offered to other Forebay nodes."""
     extended: bool = True
-    """Whether to send session numbers, so that a delayed duplicate OPEN does not end a session."""
+    """Whether to identify each session by a number in the handshake messages, which is a Forebay extension.
+
+    A peer can then recognize a delayed duplicate of an OPEN message, which would otherwise end the current session.
+    """
     resume_period: float = 0.0
-    """Time after the lease during which a session with a Forebay node can resume; 0 disables resumption."""
+    """Seconds for which a session is kept after its lease has expired, so that it can still resume.
+
+    This applies only to sessions with Forebay nodes. 0 disables resumption.
+    """
     group: str = ""
     """Name of this node's multicast group, or empty."""
     all_declarations: bool = True
-    """Whether peers are to send all their declarations, rather than those that concern this node."""
+    """Whether to ask peers to announce all of their resources, publishers and subscribers.
+
+    If False, peers outside the multicast group announce only the ones that concern this node.
+    """
 
     def __post_init__(self) -> None:
         if not 1 <= len(self.peer_id) <= MAX_PEER_ID:
@@ -77,12 +92,16 @@ class SessionSettings:
                 raise SettingError(f"{name} is {getattr(self, name)}: must be greater than 0")
 
     def first_session(self, random: Random) -> int:
-        """Return a random first session number in the lower half of this incarnation's range."""
+        """Return the number of this node's first session. Later sessions count up from it.
+
+        The high bits are `incarnation`, which identifies this start of the node. The low bits are random, but within
+        the lower half of their range, to leave room for counting.
+        """
         return self.incarnation << INCARNATION_BITS | random.getrandbits(INCARNATION_BITS - 1)
 
     @property
     def lease_units(self) -> int:
-        """The lease in wire units."""
+        """The `lease` setting as it is sent to peers: in units of `LEASE_UNIT` seconds, rounded up."""
         return ceil(self.lease / LEASE_UNIT - 1e-9)
 
     @property

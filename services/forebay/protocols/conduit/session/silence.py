@@ -1,4 +1,8 @@
-"""Finds peers that have stopped answering, although their lease is long or their own datagrams renew it."""
+"""Finds peers that no longer answer this node's requests for acknowledgements.
+
+Lease expiry is not enough for that. A lease may be long, and a peer that cannot hear this node still renews its lease
+by sending datagrams.
+"""
 
 from __future__ import annotations
 
@@ -14,29 +18,35 @@ MIN_SILENCE_SECONDS = 15.0
 ROUND_TRIPS = 4
 CHECK_SECONDS = 1.0
 PING_AFTER = 1 / 3
-"""Part of the limit after which a peer is pinged."""
+"""When to send a PING to a peer that has stopped answering, as a fraction of the silence timeout."""
 
 
 class SilenceCheck(NamedTuple):
-    """The peers that need attention."""
+    """The result of a check for peers that have stopped answering."""
 
     to_ping: Sequence[Peer] = ()
     silent: Sequence[Peer] = ()
-    """Connected peers that have exceeded the limit."""
+    """The connected peers that have not answered for longer than the limit."""
 
 
 _NOTHING = SilenceCheck()
 
 
 class SilenceDetector:
-    """Limits the time for which a peer that owes an acknowledgement may answer nothing.
+    """Detects peers that have unacknowledged samples and have not answered for too long.
 
-    A peer that withholds acknowledgements while it stores samples still answers PINGs. One that cannot hear does not.
-    The limit is at least this node's own lease. A peer that hears nothing for that long gives up the session itself.
+    Such a peer is first sent PINGs. A healthy peer that delays its acknowledgements while it stores samples answers
+    them. A peer that cannot hear this node does not.
+
+    The time limit is at least the lease that this node advertises. If a peer has heard nothing for that long, it has
+    given up the session anyway.
     """
 
     def __init__(self, own_lease: float, owing: Callable[[], Iterable[Peer]]) -> None:
-        """`owing` returns the peers that are being asked for an acknowledgement."""
+        """Create a detector of peers that have stopped answering.
+
+        The callback `owing` returns the peers from which this node is waiting for an acknowledgement.
+        """
         self.limit = max(MIN_SILENCE_SECONDS, own_lease)
         self._owing = owing
         self._owing_since: dict[Peer, float] = {}
@@ -45,11 +55,17 @@ class SilenceDetector:
 
     @property
     def due(self) -> float:
-        """Time of the next check. The first needs no timer, because retransmissions cause housekeeping."""
+        """Time of the next check for silent peers, or infinity if no peer is being watched.
+
+        Watching starts without a timer of its own, because the retransmissions to a silent peer already cause a check.
+        """
         return self._next_check if self._owing_since or self._is_pinging else inf
 
     def check(self, now: float) -> SilenceCheck:
-        """Examine the peers, if that is due."""
+        """Return which peers should be sent a PING, and which have not answered for too long.
+
+        The result is empty if the previous check was very recent.
+        """
         if now < self._next_check:
             return _NOTHING
         # If this process was stalled, it has neither asked nor listened.

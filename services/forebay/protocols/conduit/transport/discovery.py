@@ -1,4 +1,7 @@
-"""Makes the first writes of a node wait until it knows the subscriptions of the peers that it was told to find."""
+"""Delays a node's first writes until it has found its peers and learned their subscriptions.
+
+Otherwise, samples that are published right after startup would miss existing subscribers.
+"""
 
 from __future__ import annotations
 
@@ -18,25 +21,31 @@ if TYPE_CHECKING:
 
 POLL_INTERVAL = 0.005
 SETTLE_TIME = 0.25
-"""Seconds allowed for what cannot be confirmed: the declarations of a zhe peer, and further members of a group."""
+"""Seconds to wait for a new peer's subscriptions if that peer does not signal when all are sent.
+
+This applies to devices that run the zhe C library, and to members of the multicast group.
+"""
 
 log = LibraryLogger(__name__)
 
 
 class Discovery:
-    """The period after a node starts in which a sample could miss a subscriber that already exists."""
+    """Lets publishers wait after a node's startup until it has learned its peers' subscriptions.
+
+    A sample that is published before then could miss a subscriber that already exists.
+    """
 
     def __init__(self, runtime: NodeRuntime, timeout: float) -> None:
-        """Create it when the node starts. The period lasts at most `timeout` seconds."""
+        """Start the discovery period, which lasts at most `timeout` seconds. Call it when the node starts."""
         self.finished = not (runtime.settings.peers or runtime.settings.group)
         self._runtime = runtime
         self._end = time.monotonic() + timeout
         self._order = asyncio.Lock()
 
     async def wait(self, congestion: Congestion = Congestion.BLOCK, limit: float = inf) -> None:
-        """Wait until the period is over, but at most `limit` seconds. Callers return in the order of their calls.
+        """Wait until the node knows its peers' subscriptions after startup, but at most `limit` seconds.
 
-        A publisher whose congestion policy is not to wait returns at once.
+        Callers return in the order of their calls. With the congestion policy DROP or ERROR, this returns at once.
         """
         if self.finished or congestion in (Congestion.DROP, Congestion.ERROR):
             return
@@ -53,7 +62,10 @@ class Discovery:
         return self.finished
 
     def _warn_of_missing_peers(self) -> None:
-        """Their subscriptions are unknown, so no count and no error will show the samples that miss them."""
+        """Log a warning if some configured peers have not answered by the end of startup discovery.
+
+        Their subscriptions are unknown, so the samples that they miss are not reported as lost.
+        """
         if self._misses_peers():
             connected = len(self._runtime.peers)
             configured = len(self._runtime.settings.peers)
@@ -61,7 +73,12 @@ class Discovery:
             log.warning(event, connected=connected, configured=configured, remedy=REMEDY)
 
     def _misses_peers(self) -> bool:
-        """Several entries may be addresses of one peer, and a zhe program may answer from an address of its own."""
+        """Return whether it is certain that some configured peer is not connected.
+
+        Two conditions must both hold: there are fewer sessions than configured addresses, and some configured address
+        has not answered. The first is not enough, because one peer may be listed under several addresses. The second is
+        not enough, because a device that runs the zhe C library may answer from another address.
+        """
         runtime = self._runtime
         return len(runtime.peers) < len(runtime.settings.peers) and bool(runtime.unreached)
 

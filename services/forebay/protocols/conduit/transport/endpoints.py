@@ -18,9 +18,12 @@ if TYPE_CHECKING:
 MAX_PORT = 65535
 FIRST_RETRY_SECONDS = 0.5
 MAX_RETRY_SECONDS = 4.0
-"""A failed lookup is repeated after a delay that doubles up to this limit."""
+"""Maximum delay before a failed DNS lookup is repeated. The delay doubles up to this limit."""
 CONCURRENT_RETRIES = 2
-"""A lookup occupies one of the event loop's few threads for as long as the name server is silent."""
+"""Maximum number of failed DNS lookups that are retried at the same time.
+
+Each lookup occupies a thread for as long as the name server does not answer.
+"""
 
 
 _FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
@@ -59,7 +62,7 @@ class Resolver:
     """Resolves peer endpoints. An endpoint whose lookup fails keeps its previous addresses."""
 
     def __init__(self, endpoints: Sequence[Endpoint], version: int) -> None:
-        """`version` is the IP version, 4 or 6, of the node's UDP socket."""
+        """Create a resolver. `version` is the IP version, 4 or 6, of the node's UDP socket."""
         self.found: dict[Endpoint, tuple[Hashable, ...]] = dict.fromkeys(endpoints, ())
         """The addresses of each endpoint."""
         self.errors: dict[Endpoint, str] = {}
@@ -83,9 +86,10 @@ class Resolver:
         return self.addresses
 
     async def follow(self, interval: float, changed: Callable[[Sequence[Hashable]], None]) -> None:
-        """Resolve each endpoint every `interval` seconds until cancelled, and pass all addresses after a change.
+        """Resolve each endpoint's host name every `interval` seconds, until cancelled.
 
-        The endpoints are independent, so a lookup that hangs does not keep the node from its other peers.
+        When the addresses change, call `changed` with the addresses of all endpoints. Each endpoint is resolved in its
+        own task, so a lookup that hangs does not keep the node from its other peers.
         """
         async with asyncio.TaskGroup() as tasks:
             for endpoint in self.found:

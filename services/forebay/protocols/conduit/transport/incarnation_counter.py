@@ -13,15 +13,22 @@ MAX_INCARNATION = (1 << 32) - 1
 
 
 class IncarnationCounter:
-    """Issues increasing numbers across processes, based on the wall clock. They wrap after eight years."""
+    """Issues incarnation numbers, which tell a node's restarts apart.
+
+    The numbers come from the wall clock, so they also increase from one process to the next. They wrap around after
+    eight years.
+    """
 
     def __init__(self, wall: Callable[[], float] = time.time) -> None:
-        """`wall` returns seconds since the epoch."""
+        """Create a counter. `wall` returns seconds since the epoch."""
         self._wall = wall
         self._latest = -1
 
     def begin(self) -> int:
-        """Return the incarnation number for a node that starts now."""
+        """Return a number that distinguishes this start of a node from earlier ones (its incarnation).
+
+        It is derived from the wall clock, and increases with each call until it wraps around.
+        """
         now = int(self._wall() * INCARNATIONS_PER_SECOND)
         self._latest = max(now, self._latest + 1)
         return self._latest & MAX_INCARNATION

@@ -1,4 +1,7 @@
-"""The addresses and routes of this machine, which may appear only after a node has started."""
+"""Functions that bind sockets, and check which IP addresses and routes this machine has.
+
+An address or route may appear only after a node has started.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +47,11 @@ def is_unassigned(host: str) -> bool:
 
 
 def confines_multicast(host: str, interface: str) -> bool:
-    """Return whether the listen address keeps multicast on this machine, although the interface does not ask for it."""
+    """Return whether listening on the loopback address `host` unintentionally keeps multicast local.
+
+    Multicast from a loopback address reaches no other machine. If `interface` is a loopback address too, that is taken
+    as intended, and the result is False.
+    """
     is_loopback = host == "localhost" if is_name(host) else ip_address(host).is_loopback
     return is_loopback and not ip_address(interface).is_loopback
 

@@ -1,7 +1,8 @@
-"""Keeps a node in its multicast group. The kernel ties a membership to one interface, and never moves or renews it.
+"""Keeps a node in its multicast group when network interfaces change.
 
-The node therefore asks to join again at every check, which needs no netlink. `EADDRINUSE` means that nothing has
-changed, and success means that the settings now select another interface.
+The kernel ties a group membership to one interface, and never moves or renews it. So the node periodically tries to
+join the group again, instead of watching interfaces through netlink. The error `EADDRINUSE` means that it is still a
+member. If joining succeeds, the group is now reached through another interface.
 """
 
 from __future__ import annotations
@@ -25,17 +26,23 @@ if TYPE_CHECKING:
 
 
 class Membership:
-    """The socket that receives from the group, and the interface through which the node sends to the group."""
+    """A node's membership in a multicast group.
+
+    It owns the socket that receives the group's datagrams, and selects the network interface for sending to the group.
+    """
 
     def __init__(
         self, group: Endpoint, settings: TransportSettings, sender: UdpSocket, read: Callable[[UdpSocket], None]
     ) -> None:
-        """Join the group if an interface allows it. `read` is called when datagrams arrive. Raises `OSError`."""
+        """Join the multicast group, if a suitable network interface exists yet. Raises `OSError`.
+
+        `read` is called with the receiving socket when datagrams arrive.
+        """
         self.group = group.host, group.port
         self.error = ""
-        """Why the node is not in the group; empty if it is."""
+        """The error that keeps this node from joining its multicast group, or empty if it has joined."""
         self.errno: int | None = None
-        """The number of that error."""
+        """The `errno` of the last failure to join the group."""
         self._settings = settings
         self._sender = sender
         self._read = read
@@ -49,9 +56,10 @@ class Membership:
         self._reopen()
 
     def refresh(self, sent_at: float) -> bool:
-        """Join on the interfaces that the settings select now, and return whether one of them is new.
+        """Join the multicast group again, and return whether the node has joined on a new interface.
 
-        `sent_at` is the time of the node's latest datagram to the group.
+        `sent_at` is the time of this node's latest datagram to the group. A member receives its own datagrams, so if
+        they stop arriving, the socket is reopened.
         """
         is_new = self._socket is None or self._join(self._socket)
         # A member hears its own datagrams. Only their absence shows that an interface was recreated with its old index.
@@ -72,7 +80,11 @@ class Membership:
             self._socket = None
 
     def _reopen(self) -> None:
-        """Replace the socket, because its memberships on former interfaces count against a small limit."""
+        """Join the multicast group again with a new socket.
+
+        The old socket may still hold memberships on interfaces that the node no longer uses, and the kernel allows only
+        a few per socket.
+        """
         self.close()
         sock = self._socket = open_group(*self.group, self._settings.socket_bytes)
         asyncio.get_running_loop().add_reader(sock.fileno(), self._receive, sock)
@@ -80,7 +92,7 @@ class Membership:
         self._heard_at = time.monotonic()
 
     def _join(self, sock: UdpSocket) -> bool:
-        """Add the memberships that are missing, and return whether there was one."""
+        """Join the group on each selected interface, and return whether any of those memberships is new."""
         is_member = is_new = False
         for interface in self._interfaces:
             try:

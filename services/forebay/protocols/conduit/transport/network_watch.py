@@ -17,17 +17,24 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.transport.settings import TransportSettings
 
 CHECK_INTERVAL = 1.0
-"""Seconds between checks. Each is a few system calls, and works on every operating system."""
+"""Seconds between checks of the node's listen addresses, multicast membership and routes.
+
+Polling is used because a check costs only a few system calls, and works on every operating system.
+"""
 
 log = LibraryLogger(__name__)
 
 
 class NetworkWatch:
-    """Checks the listen addresses, the membership of the group, and the routes to peers that had none."""
+    """Checks whether this machine's network is usable for the node.
+
+    It detects a listen address that no interface has, a lost multicast membership, and peers to which there is no
+    route.
+    """
 
     def __init__(self, settings: TransportSettings) -> None:
         self.problems: list[str] = []
-        """What the node is waiting for, each with its remedy."""
+        """A description of each current network problem, such as a missing address, with advice on fixing it."""
         self._interface = settings.interface
         self._may_wait = settings.wait_for_network
         self._listening: dict[str, str] = {}
@@ -35,7 +42,10 @@ class NetworkWatch:
         self._unrouted: set[Hashable] = set()
 
     def start(self, udp_host: str, tcp_host: str | None, membership: Membership | None) -> None:
-        """Begin with the bound addresses. Raises `OSError` for a problem, unless the node may wait for the network."""
+        """Start watching the node's listen addresses and its multicast membership.
+
+        Raises `OSError` if an address is missing or the group cannot be joined, unless `wait_for_network` is set.
+        """
         hosts = {"listeners.udp.address (listen)": udp_host, "listeners.tcp.address (streams)": tcp_host}
         self._listening = {setting: host for setting, host in hosts.items() if host and _can_be_missing(host)}
         self._membership = membership
@@ -49,15 +59,18 @@ class NetworkWatch:
 
     @property
     def has_work(self) -> bool:
-        """Whether `check` has anything to look at."""
+        """Whether there is any listen address, multicast membership or missing route to check periodically."""
         return bool(self._listening or self._membership or self._unrouted)
 
     def await_routes(self, addresses: Iterable[Hashable]) -> None:
-        """Replace the addresses of the configured peers."""
+        """Note which of the peers' addresses have no network route, so that `check` watches for one."""
         self._unrouted = {address for address in addresses if not has_route(address)}
 
     def check(self, group_sent_at: float) -> bool:
-        """Renew the membership if necessary, and return whether the node may now reach peers that it could not."""
+        """Check the network again, and rejoin the multicast group if necessary.
+
+        Return whether anything has improved, such as a new route, so that more peers may now be reachable.
+        """
         has_joined = self._membership is not None and self._membership.refresh(group_sent_at)
         routed = set(filter(has_route, self._unrouted))
         self._unrouted -= routed
@@ -65,7 +78,7 @@ class NetworkWatch:
         return has_joined or has_recovered or bool(routed)
 
     def _report(self) -> bool:
-        """Log each problem when it begins, and return whether one has ended."""
+        """Update `problems` and log the new ones. Return whether any previous problem is now resolved."""
         before, self.problems = self.problems, [problem for _, problem in self._find_problems()]
         for problem in self.problems:
             if problem not in before:
@@ -75,7 +88,7 @@ class NetworkWatch:
         return not set(before).issubset(self.problems)
 
     def _find_problems(self) -> Iterator[tuple[int | None, str]]:
-        """Yield the error number and the description of each problem."""
+        """Yield an `errno` and a message for each unassigned listen address, and for a failed multicast join."""
         for setting, host in self._listening.items():
             if is_unassigned(host):
                 remedy = "assign that address, or listen on 0.0.0.0"

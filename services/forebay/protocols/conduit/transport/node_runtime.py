@@ -1,4 +1,7 @@
-"""A running node: the protocol core, its sockets, DNS resolution of peers, and blocked writers."""
+"""Runs a node on an asyncio event loop.
+
+It connects the protocol logic to sockets, resolves the host names of peers, and lets tasks wait for blocked writes.
+"""
 
 from __future__ import annotations
 
@@ -37,17 +40,20 @@ class NodeRuntime:
         """The application-level API. Call `advance` after using it."""
         self.engine = SocketEngine(transport, self.core)
         self.resolver = Resolver((), 4)
-        """The addresses of the configured peers. `seek` replaces it."""
+        """Resolves the configured peers' host names to addresses. Each call of `seek` creates a new resolver."""
         self._waiting: set[asyncio.Future[None]] = set()
         self._resolver_task: asyncio.Task[None] | None = None
 
     async def open(self) -> None:
-        """Open the sockets and start scouting. Raises `OSError`."""
+        """Open the sockets and start discovering peers. Raises `OSError`."""
         await self.engine.open()
         await self.seek(self.settings.peers, self.settings.resolve_interval)
 
     async def close(self, error: Callable[[], Exception]) -> None:
-        """Notify the peers and close the sockets. Blocked writers get `error()`."""
+        """Tell the peers that this node is closing, and close the sockets.
+
+        Each task that is waiting for a blocked write fails with an exception that `error` creates.
+        """
         for waiting in self._waiting:
             if not waiting.done():
                 waiting.set_exception(error())
@@ -61,10 +67,13 @@ class NodeRuntime:
 
     @property
     def unreached(self) -> list[Endpoint]:
-        """The configured peers without a session. Entries that differ only in their transport are one peer."""
+        """The configured peer endpoints with which this node has no session.
+
+        A UDP and a TCP endpoint with the same host and port count as one peer, so a session at either is enough.
+        """
         found = self.resolver.found
-        reached = {(each.host, each.port) for each in found if any(map(self.core.sessions.reaches, found[each]))}
-        return [each for each in found if (each.host, each.port) not in reached]
+        reached = {(peer.host, peer.port) for peer in found if any(map(self.core.sessions.reaches, found[peer]))}
+        return [peer for peer in found if (peer.host, peer.port) not in reached]
 
     @property
     def address(self) -> tuple[str, int]:
@@ -78,7 +87,10 @@ class NodeRuntime:
         return self.participant.audience(publisher)._replace(isolated=isolated)
 
     def advance(self) -> None:
-        """Send outgoing datagrams and reschedule the timer. Call this after any call into the core."""
+        """Send the protocol's queued datagrams and reschedule its timer.
+
+        Call this after every direct call to the protocol node, which does no I/O itself.
+        """
         self.engine.advance()
 
     def write(self, publisher: int, samples: Sequence[bytes]) -> Write:
@@ -105,7 +117,7 @@ class NodeRuntime:
         self.advance()
 
     async def seek(self, endpoints: Sequence[Endpoint], interval: float) -> None:
-        """Replace the endpoints that are scouted by unicast. Host names are resolved every `interval` seconds."""
+        """Replace the configured peers' endpoints. Their host names are resolved every `interval` seconds."""
         await self._stop_resolving()
         self.resolver = Resolver(endpoints, ip_version(self.address[0]))
         if self.resolver.has_names:

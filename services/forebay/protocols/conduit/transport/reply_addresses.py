@@ -1,4 +1,7 @@
-"""Remembers which of a host's addresses each peer has contacted. A NAT passes only replies that come from that one."""
+"""Remembers which local address each peer has sent to, so that replies can come from that address.
+
+A NAT in front of the peer drops replies that come from any other address.
+"""
 
 from __future__ import annotations
 
@@ -12,18 +15,31 @@ if TYPE_CHECKING:
 Ancillary: TypeAlias = list[tuple[int, int, bytes]]
 
 IP_PKTINFO = 8
-"""Linux's value, which `socket` has only from Python 3.12."""
+"""Linux's value of the socket option `IP_PKTINFO`, which `socket` defines only from Python 3.12."""
 ANCILLARY_BYTES = 64
 GENERATION_SIZE = 16384
-"""Sources that are remembered at least. Twice as many at most."""
+"""Minimum number of peer addresses that the reply address cache remembers before it forgets any.
+
+It holds at most twice as many.
+"""
 STICKY_SECONDS = 30.0
-"""Time for which a peer that contacts several addresses is answered from the first, so that it opens one session."""
+"""Seconds for which replies to a peer keep their source address after the peer last contacted it.
+
+A peer may contact several addresses of this host. Answering from only one of them makes it open only one session.
+"""
 MIN_SWITCH_INTERVAL = 2.0
-"""Seconds for which an address is tried. A handshake takes less, and the default interval of SCOUTs is longer."""
+"""Minimum seconds between changes of the source address that is used for replies to a peer.
+
+The value is longer than a handshake, so that one can complete. It is shorter than the interval between discovery
+messages.
+"""
 
 
 def request_destinations(sock: socket.socket) -> bool:
-    """Make a socket on all addresses report each datagram's destination. Return whether it does."""
+    """Enable the socket option that reports to which local address each received datagram was sent.
+
+    Return whether it was enabled. That is done only on Linux, for a socket that is bound to all addresses.
+    """
     if sys.platform != "linux" or sock.getsockname()[0] not in {"0.0.0.0", "::"}:  # noqa: S104 compared, not bound
         return False
     if sock.family == socket.AF_INET6:
@@ -41,7 +57,10 @@ class _Contact:
         self.at = at
         self.since = at
         self.other: Ancillary | None = None
-        """The ancillary data of the latest datagram to another address."""
+        """The local address that the peer last sent to, if it is not the one that replies are sent from.
+
+        The value is the datagram's `IP_PKTINFO` data. It is None if the peer has sent only to the reply address.
+        """
         level, kind, info = received[0]
         # Without the interface index, the routing table still chooses the way.
         source = bytes(4) + info[4:8] + bytes(4) if level == socket.IPPROTO_IP else info[:16] + bytes(4)
@@ -49,16 +68,26 @@ class _Contact:
 
 
 class ReplyAddresses:
-    """The ancillary data that sets the source address of datagrams, by peer address."""
+    """Remembers which address of this host each peer has contacted, so that replies come from that address.
+
+    The address is kept as `IP_PKTINFO` ancillary data. Passing that data to `sendmsg` selects a datagram's source
+    address.
+    """
 
     def __init__(self) -> None:
         self.dialed: Collection[Hashable] = ()
-        """Peers that this node contacts. The routing table chooses its address for them, also after a move."""
+        """The addresses of the peers that this node is configured to contact first.
+
+        For datagrams to them, the kernel's routing table chooses the source address.
+        """
         self._recent: dict[Hashable, _Contact] = {}
         self._older: dict[Hashable, _Contact] = {}
 
     def record(self, source: Hashable, received: Ancillary, now: float) -> None:
-        """Record the ancillary data of a received datagram."""
+        """Record which address of this host the peer at `source` has sent a datagram to.
+
+        `received` is the datagram's ancillary data from `recvmsg`, which contains that address.
+        """
         contact = self._recent.get(source)
         if contact and contact.received == received:
             contact.at = now
@@ -70,12 +99,16 @@ class ReplyAddresses:
             contact.other = received
 
     def has_other(self, peer: Hashable) -> bool:
-        """Return whether a peer has contacted an address other than the one from which it is answered."""
+        """Return whether a peer has also contacted an address of this host that its replies do not come from."""
         contact = self._recent.get(peer)
         return contact is not None and contact.other is not None
 
     def switch(self, peer: Hashable, now: float) -> None:
-        """Answer a peer from that other address, if there is one and the current one has had its chance."""
+        """Change the source address of replies to a peer to the other local address that it has contacted.
+
+        This does nothing if there is no other address, or if the current one has been in use for less than
+        `MIN_SWITCH_INTERVAL`.
+        """
         contact = self._recent.get(peer)
         if contact and contact.other and now - contact.since >= MIN_SWITCH_INTERVAL:
             self._recent[peer] = _Contact(contact.other, now)

@@ -1,4 +1,8 @@
-"""Decides for each address whether to use `UDP_SEGMENT`, whose bursts some drivers and tunnels drop silently."""
+"""Decides for each destination whether to use UDP segmentation offload (`UDP_SEGMENT`).
+
+That option sends many datagrams with one system call. Some drivers and tunnels silently drop datagrams that are sent
+this way.
+"""
 
 from __future__ import annotations
 
@@ -10,9 +14,13 @@ if TYPE_CHECKING:
     from collections.abc import Hashable
 
 PROVEN_DATAGRAMS = 4096
-"""After this many segments without a loss, a path is known to carry them. A default window holds fewer."""
+"""Number of datagrams after which UDP segmentation offload is trusted to work for a destination.
+
+If this many were sent with offload since the last loss, a new loss does not pause offload. The number is larger than a
+default transmit window, so it is not reached if all of the datagrams are dropped.
+"""
 FIRST_PAUSE = 1.0
-"""Seconds without segments after a loss. The pause grows while the path fails again."""
+"""Seconds for which segmentation offload is paused after a loss. The pause grows if the path fails again."""
 PAUSE_FACTOR = 10
 MAX_PAUSE = 600.0
 MAX_ADDRESSES = 10_000
@@ -21,24 +29,27 @@ MAX_ADDRESSES = 10_000
 @dataclass(slots=True)
 class _Path:
     segments: int = 0
-    """Datagrams that were sent as segments since the last loss."""
+    """Number of datagrams that were sent with segmentation offload since the last loss."""
     pause: float = 0.0
     paused_until: float = -inf
 
 
 class SegmentBackoff:
-    """Suspects the segments whenever losses follow them closely. A false suspicion costs only CPU time."""
+    """Pauses UDP segmentation offload for a destination if datagrams are lost soon after it is used.
+
+    The loss may have another cause. An unnecessary pause is harmless, because it only costs some CPU time.
+    """
 
     def __init__(self) -> None:
         self._paths: dict[Hashable, _Path] = {}
 
     def allows(self, address: Hashable, now: float) -> bool:
-        """Return whether datagrams for an address may be sent as segments."""
+        """Return whether datagrams for an address may be sent with UDP segmentation offload."""
         path = self._paths.get(address)
         return path is None or now >= path.paused_until
 
     def record_segments(self, address: Hashable, count: int) -> None:
-        """Count datagrams that were sent as segments."""
+        """Count datagrams that were sent with UDP segmentation offload."""
         if address not in self._paths:
             if len(self._paths) >= MAX_ADDRESSES:
                 del self._paths[next(iter(self._paths))]

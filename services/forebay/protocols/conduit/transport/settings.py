@@ -16,7 +16,7 @@ ANY_INTERFACE = "0.0.0.0"  # noqa: S104 the kernel picks the interface
 @renamed(socket_octets="socket_bytes")
 @dataclass(frozen=True)
 class TransportSettings:
-    """The addresses that a node listens on and the peers that it scouts."""
+    """A node's network settings: its listen addresses, its multicast group and the peers to contact."""
 
     listen: Endpoint
     """UDP endpoint to bind; port 0 picks a free port."""
@@ -35,7 +35,7 @@ class TransportSettings:
     resolve_interval: float = 30.0
     """Seconds between DNS lookups, and the timeout of each."""
     wait_for_network: bool = True
-    """Whether to open although a listen address or the group's interface is missing."""
+    """Whether the node starts even if the machine still lacks a listen address or multicast interface."""
 
     if TYPE_CHECKING:
         socket_octets: int = field(default=0, kw_only=True)

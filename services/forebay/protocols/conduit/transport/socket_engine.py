@@ -30,7 +30,10 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.transport.settings import TransportSettings
 
 MAX_PAUSE = 0.05
-"""Seconds for which a publisher waits for a lagging peer. After that, the windows alone limit it."""
+"""Maximum seconds for which a publisher pauses to let a slow receiving peer catch up.
+
+After that it continues to send, as long as the transmit windows have space.
+"""
 
 
 class SocketEngine:
@@ -39,14 +42,17 @@ class SocketEngine:
     def __init__(self, settings: TransportSettings, core: Core) -> None:
         self.core = core
         self.prepare: Callable[[], None] = lambda: None
-        """Called before a datagram, a timer or a closed connection changes the core."""
+        """A callback that runs before the node handles a datagram, a timer or a closed connection.
+
+        The node's owner uses it to write samples that it has buffered, before the protocol state changes.
+        """
         self.network = NetworkWatch(settings)
         self._settings = settings
         self._udp: UdpSocket | None = None
         self._membership: Membership | None = None
         self._is_open = False
         self._dialed: list[Locator] = []
-        """The configured TCP peers."""
+        """The addresses of the configured peers that this node connects to over TCP."""
         self._network_timer: asyncio.TimerHandle | None = None
         self._streams = TcpStreams(self, settings.max_streams)
         self._timer: asyncio.TimerHandle | None = None
@@ -102,7 +108,10 @@ class SocketEngine:
         await self._close()
 
     def advance(self) -> None:
-        """Send the core's outgoing datagrams and reschedule the timer. Call this after any call into the core."""
+        """Send the protocol's queued datagrams and reschedule its timer.
+
+        Call this after every direct call to the protocol node (`core`), which does no I/O itself.
+        """
         self._send(self.core.outgoing())
         self._set_timer(self.core.wake_at)
 
@@ -115,7 +124,7 @@ class SocketEngine:
             self._timer = asyncio.get_running_loop().call_later(delay, self._housekeep)
 
     def seek(self, addresses: Sequence[Hashable]) -> None:
-        """Replace the addresses that are scouted by unicast."""
+        """Replace the addresses to which discovery messages are sent by unicast."""
         if self._udp and self._udp.reply_addresses:
             self._udp.reply_addresses.dialed = frozenset(addresses)
         self._dialed = [address for address in addresses if isinstance(address, Locator)]
@@ -135,16 +144,20 @@ class SocketEngine:
         self.core.report_losses()
 
     async def settled(self, receipt: Receipt) -> None:
-        """Like `drained`, for the samples of one publisher, and without waiting for suspended peers."""
+        """Wait until the published samples that `receipt` tracks are acknowledged or lost.
+
+        Peers that are temporarily unreachable (suspended) are not waited for.
+        """
         self.core.flush(time.monotonic())
         self.advance()
         await self._until_clear(receipt.connected_obstacle)
         self.core.report_losses()
 
     async def pause(self, publisher: int) -> None:
-        """Give other tasks a turn, and wait briefly while a nearby peer lags behind a publisher.
+        """Let other tasks run, and pause a publisher briefly if a low-latency peer is falling behind it.
 
-        A ConduitNode whose socket is never empty reads faster than it passes samples on, and ends its subscribers.
+        Without the pause, that peer's socket would never be empty. The peer would read samples faster than it passes
+        them on, and its subscribers' queues would overflow.
         """
         if self.core.lag(publisher) is None:
             await asyncio.sleep(0)
@@ -174,7 +187,7 @@ class SocketEngine:
             self._set_timer(due)
 
     def received_part(self, address: Locator) -> None:
-        """Keep the session of a TCP connection alive while a large frame arrives."""
+        """Handle the arrival of part of a large TCP frame, by renewing the lease of that connection's session."""
         self._send(self.core.datagram_receiver.receive_part(address, time.monotonic()))
 
     def has_session(self, address: Locator) -> bool:
@@ -230,9 +243,9 @@ class SocketEngine:
         udp, membership = self._udp, self._membership
         # Until the node has joined, the kernel would send to the group through an interface of its own choice.
         unjoined = membership.group if membership and membership.error else None
-        for each in batch:
-            if each.repeated and udp:
-                udp.segment_backoff.record_loss(each.address, time.monotonic())
+        for datagram in batch:
+            if datagram.repeated and udp:
+                udp.segment_backoff.record_loss(datagram.address, time.monotonic())
         for address, datagrams in group_into_bursts(batch):
             if isinstance(address, Locator):
                 self._streams.send_all(datagrams, address)

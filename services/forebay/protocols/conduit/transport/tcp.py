@@ -18,12 +18,15 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.transport.endpoints import Endpoint
 
 MAX_WRITE_BUFFER = 1 << 20
-"""Bytes buffered per connection. Further datagrams are dropped and recovered like UDP loss."""
+"""Maximum bytes buffered per connection. Further datagrams are dropped and recovered like UDP loss."""
 FRAMES_PER_WRITE = 64
 CONNECT_TIMEOUT = 10.0
-"""Seconds."""
+"""Seconds allowed for opening a connection."""
 OPENING_SECONDS = 10.0
-"""Time after which a connection without a session is dialed again, or makes way for a new one at the limit."""
+"""Seconds that a TCP connection may exist without a session.
+
+After that, it may be closed, either to connect again or to make room for another connection.
+"""
 CLOSE_TIMEOUT = 2.0
 """Seconds that closing waits for buffered data to be sent. A peer that does not read is then disconnected."""
 
@@ -35,16 +38,16 @@ class StreamOwner(Protocol):
         """Handle received datagrams, each with its source address."""
 
     def received_part(self, address: Locator) -> None:
-        """Handle received bytes that complete no datagram."""
+        """Handle the arrival of bytes on a connection that are only a part of a datagram."""
 
     def stream_ended(self, address: Locator, reason: str) -> None:
         """Handle a closed connection."""
 
     def stream_refused(self, address: Locator) -> None:
-        """Handle a connection that was aborted because the limit is reached."""
+        """Handle a new connection that was aborted because the node already has its maximum number of connections."""
 
     def has_session(self, address: Locator) -> bool:
-        """Return whether a connection is in use."""
+        """Return whether the connection to this address carries a session with a peer."""
 
 
 class _Stream(asyncio.Protocol):
@@ -87,7 +90,7 @@ class TcpStreams:
     """The TCP connections of a node, by remote address."""
 
     def __init__(self, owner: StreamOwner, limit: int) -> None:
-        """`limit` is the maximum number of connections."""
+        """Create an empty set of at most `limit` connections."""
         self.owner = owner
         self.lost = 0
         """Datagrams dropped because a connection was missing or congested."""
@@ -127,15 +130,19 @@ class TcpStreams:
             self._open[address] = transport
 
     def _close_unused(self) -> bool:
-        """Close a connection that has had time to open a session and has none, and return whether there was one."""
+        """Close one connection that has no session although it is older than `OPENING_SECONDS`.
+
+        Return whether there was such a connection.
+        """
         connections = list(self._open.items())
-        return any(self._close_if_unused(address, _stream(each).opened_at) for address, each in connections)
+        return any(self._close_if_unused(address, _stream(stream).opened_at) for address, stream in connections)
 
     def close_if_silent(self, address: Locator) -> bool:
-        """Close the connection to an address if it has no session and is silent. Return whether it did.
+        """Close the connection to an address if it has no session and nothing has arrived on it for a while.
 
-        TCP retransmits for many minutes before it gives up a connection whose local address or route is gone. One on
-        which SCOUTs are answered stays open, as the second path of a session.
+        Return whether it was closed. If the local address or the route has disappeared, TCP itself would take many
+        minutes to give up. A connection on which discovery messages are still answered stays open, as a fallback for a
+        session that uses another address.
         """
         transport = self._open.get(address)
         return transport is not None and self._close_if_unused(address, _stream(transport).heard_at)
@@ -154,7 +161,11 @@ class TcpStreams:
         return found
 
     def send_all(self, datagrams: Sequence[bytes], address: Locator) -> None:
-        """Send datagrams. If there is no connection to `address`, connect for the first, and drop others meanwhile."""
+        """Send datagrams over the TCP connection to `address`.
+
+        If there is no connection, start opening one, and send only the first datagram once it is open. All other
+        datagrams are dropped until then.
+        """
         transport = self._open.get(address)
         sent = 0
         if transport is not None:

@@ -23,7 +23,7 @@ UDP_SEGMENT = 103
 """Linux's option to send several datagrams of one size with one system call. The kernel separates them again."""
 MAX_SEGMENTS = 64
 MAX_SEGMENTED_BYTES = 65_507
-"""All segments together must fit into one IP packet."""
+"""Maximum bytes sent in one call with segmentation offload, because they must fit into one IP packet."""
 
 
 class UdpSocket:
@@ -38,7 +38,7 @@ class UdpSocket:
         self.lost = 0
         """Datagrams that could not be sent."""
         self.reply_addresses = ReplyAddresses() if request_destinations(sock) else None
-        """None if the socket has only one address."""
+        """The local address that each peer has contacted; None if the socket has only one address, or outside Linux."""
 
     def fileno(self) -> int:
         """Return the file descriptor."""
@@ -94,7 +94,10 @@ class UdpSocket:
                         self.send(datagram, address)
 
     def _send_segments(self, datagrams: Sequence[bytes], address: Any) -> bool:
-        """Send datagrams of one size at once, and return whether the kernel took them. It takes all or none."""
+        """Send equally sized datagrams with one system call, using UDP segmentation offload.
+
+        Return True if the kernel has accepted all of them, and False if none was sent.
+        """
         if not self._can_segment or not self.segment_backoff.allows(address, time.monotonic()):
             return False
         source = self.reply_addresses.get(address) if self.reply_addresses else None
@@ -117,7 +120,10 @@ class UdpSocket:
 
 
 def _supports_segments(sock: socket.socket) -> bool:
-    """Ask first, because a kernel that does not know `UDP_SEGMENT` ignores it, and sends one large datagram."""
+    """Return whether the kernel supports the socket option `UDP_SEGMENT`.
+
+    A kernel without support would ignore the option, and send a whole batch of datagrams as one large datagram.
+    """
     if sys.platform != "linux":
         return False
     try:

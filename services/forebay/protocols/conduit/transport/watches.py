@@ -1,4 +1,4 @@
-"""Waiting for the progress of a node, without timers."""
+"""Lets an asyncio task wait for a node's progress, such as an acknowledgement, without polling."""
 
 from __future__ import annotations
 
@@ -12,7 +12,11 @@ if TYPE_CHECKING:
 
 
 async def until_clear(find_obstacle: Callable[[], Obstacle | None], interruption: Waiters) -> None:
-    """Wait until `find_obstacle` returns None. It is asked again when its obstacle or `interruption` wakes the task."""
+    """Wait until `find_obstacle` returns None, which means that nothing blocks the caller any more.
+
+    Otherwise it returns an `Obstacle`, which says what to wait for. `find_obstacle` is called again after that has
+    happened, or after the callbacks in `interruption` are woken.
+    """
     while obstacle := find_obstacle():
         woken = asyncio.Event()
         obstacle.waiters.add(woken.set, obstacle.position)

@@ -101,15 +101,18 @@ class _Literals:
 
 
 class _Patterns:
-    """Patterns, each indexed by the one of its trigrams that was rarest when it was added."""
+    """An index of wildcard patterns by their trigrams (three consecutive literal characters).
+
+    Each pattern is stored under one of its trigrams: the one that had the fewest patterns when it was added.
+    """
 
     def __init__(self) -> None:
         self._by_gram: dict[str, set[str]] = {}
         self._gram_of: dict[str, str] = {}
         self._loose = AffixIndex()
-        """Patterns without a literal trigram."""
+        """The patterns that the trigram index cannot hold. They lack three non-wildcard characters in a row."""
         self._affixes = AffixIndex()
-        """All patterns."""
+        """All patterns, indexed by their literal prefix and suffix."""
 
     def add(self, uri: str) -> None:
         self._affixes.add(uri)
@@ -135,18 +138,24 @@ class _Patterns:
         yield from self._loose.compatible(uri)[1]
 
     def pattern_candidates(self, uri: str) -> Iterator[str]:
-        """Return the patterns that may match another pattern."""
+        """Return the stored patterns that may match some of the same URIs as the pattern `uri`."""
         return self._affixes.compatible(uri)[1]
 
 
 def _grams(uri: str) -> set[str]:
-    """Return the trigrams without wildcards. Every matching URI contains them."""
+    """Return the three-character substrings of a URI or pattern that contain no wildcard.
+
+    Any URI that matches the pattern contains all of them.
+    """
     grams = {uri[at : at + 3] for at in range(len(uri) - 2)}
     return {gram for gram in grams if not is_pattern(gram)} if is_pattern(uri) else grams
 
 
 def _whole_parts(uri: str) -> set[str]:
-    """Return the path segments without wildcards. Every matching URI contains them."""
+    """Return the path segments of a URI or pattern that contain no wildcard.
+
+    Any URI that matches the pattern must have all of these segments.
+    """
     return {part for part in uri.split("/") if part and not is_pattern(part)}
 
 
@@ -174,7 +183,10 @@ class AffixIndex:
         self._suffixes.remove(literal_suffix(uri)[::-1], uri)
 
     def compatible(self, uri: str) -> tuple[int, Iterator[str]]:
-        """Return the count and an iterator of possible matches, by prefix or by suffix, whichever gives fewer."""
+        """Return the number of stored URIs and patterns that may match `uri`, and an iterator over them.
+
+        They are found by literal prefix or by literal suffix, whichever gives fewer.
+        """
         candidates = (
             self._prefixes.compatible(literal_prefix(uri)),
             self._suffixes.compatible(literal_suffix(uri)[::-1]),
@@ -183,7 +195,7 @@ class AffixIndex:
 
 
 class _SortedKeys:
-    """URIs grouped by a sorted, non-unique key."""
+    """A multimap from string keys to URIs. The keys are kept sorted, so they can be searched by prefix."""
 
     def __init__(self) -> None:
         self._order: list[str] = []
@@ -204,7 +216,10 @@ class _SortedKeys:
             del self._order[bisect_left(self._order, key)]
 
     def compatible(self, key: str) -> tuple[int, Iterator[str]]:
-        """Return the count and an iterator of the URIs whose key is a prefix or an extension of `key`."""
+        """Find the URIs whose key starts with `key`, or is itself a prefix of `key`.
+
+        Return their number and an iterator over them.
+        """
         start, stop = bisect_left(self._order, key), bisect_left(self._order, key + _AFTER_ALL)
         shorter = [part for length in range(len(key)) if (part := key[:length]) in self._uris]
         groups = [self._uris[found] for found in shorter + self._order[start:stop]]

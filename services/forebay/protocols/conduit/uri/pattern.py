@@ -73,9 +73,10 @@ class Pattern:
         return bool(states & self._accepting)
 
     def covers(self, uri: str) -> bool:
-        """Return whether this pattern is certain to match all that a URI or another pattern matches.
+        """Return whether this pattern matches every URI that the URI or pattern `uri` matches.
 
-        Each wildcard of `uri` must fall within one wildcard that is at least as wide.
+        The check is conservative. It requires each wildcard in `uri` to be matched by a single wildcard of this pattern
+        that is at least as general. From least to most general, the wildcards are `?`, `*` and `**`.
         """
         if not is_pattern(uri):
             return self.matches(uri)
@@ -95,7 +96,10 @@ class Pattern:
         return sum(1 << position for position, found in enumerate(self._tokens) if found == token)
 
     def _closure(self, states: int) -> int:
-        """Add the states that are reachable without input: a star may match nothing. No two stars are adjacent."""
+        """Return the automaton states `states`, plus those reached by letting a `*` or `**` match nothing.
+
+        One step is enough, because a valid pattern never has two of those wildcards in a row.
+        """
         return states | (states & self._stars) << 1
 
     def _after(self, states: int, character: str) -> int:
@@ -112,7 +116,10 @@ class Pattern:
         return self._closure((states & moving) << 1 | states & self._stars)
 
     def _after_part(self, states: int) -> int:
-        """Return the states after consuming any string without a slash."""
+        """Advance the pattern's automaton over any text without a slash, as the wildcard `*` matches.
+
+        Both `states` and the result are bit masks of the automaton's states.
+        """
         passable = self._accepting - 1 & ~self._literals.get("/", 0)
         # The carry of the addition runs from each state up to the next slash, or to the end.
         return states | ((states & passable) + passable) ^ passable

@@ -66,9 +66,9 @@ def literal_suffix(uri: str) -> str:
 
 
 def canonical(uri: str, limit: int = MAX_URI) -> str:
-    """Return the equivalent pattern with its wildcards in canonical order.
+    """Return a pattern that matches the same URIs, with adjacent wildcards in their standard order.
 
-    Raises `InvalidUriError` if there is none.
+    For example, `*?` becomes `?*`. Raises `InvalidUriError` if the result is not a valid pattern.
     """
     found = _WILDCARDS.sub(_ordered, uri)
     check_uri(found, limit)
@@ -76,9 +76,10 @@ def canonical(uri: str, limit: int = MAX_URI) -> str:
 
 
 def _ordered(match: re.Match[str]) -> str:
-    """Normalize a run of wildcards to `?` characters followed by `*`, or by `**` if the run contains it.
+    """Rewrite adjacent wildcards in their standard order: first all `?`, and then one `*` or `**`.
 
-    A `?` after `**` stays in place, because no other pattern expresses that the last character is not a slash.
+    `**` is used if the input contains it. A `?` that follows `**` is not moved, because that would change the meaning:
+    `**?` requires that the last character is not a slash.
     """
     tokens = _TOKENS.findall(match[0])
     deep = next((position for position, token in enumerate(tokens) if len(token) > 1), len(tokens))

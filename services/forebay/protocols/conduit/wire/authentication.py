@@ -1,15 +1,20 @@
-"""Datagram authentication with a shared-key MAC, which rejects forged, modified, replayed and reflected datagrams.
+"""Signs and verifies datagrams with a message authentication code (MAC) that is based on a shared key.
 
-    authenticated datagram = id and flag 1 | key 1 | stream 8 | stamp 8 | MAC 16 | datagram
+Verification rejects datagrams that are forged, modified, replayed, or reflected back to their sender. A signed datagram
+has these fields, with their sizes in bytes:
 
-The stream is a random ID that a sender picks at startup, and changes when its clock is set back. The stamp is in
-microseconds since the epoch and increases with every datagram of a stream.
+    message ID and flag (1) | key ID (1) | stream ID (8) | timestamp (8) | MAC (16) | original datagram
 
-The MAC is keyed BLAKE2b over all other fields, with the receiver's peer ID inserted between stamp and datagram. That ID
-is empty for multicast, and for a peer whose ID is not known yet.
+A sender picks its stream ID at startup, and changes it if its clock is set back. The ID consists of a short hash of the
+sender's peer ID and a random part. The timestamp is in microseconds since the epoch, and increases with every datagram
+that has the same stream ID.
 
-A stream is remembered while its latest stamp is within the tolerance, so a replayed datagram is either a known
-duplicate or too old. The nodes' clocks must therefore agree to within the tolerance.
+The MAC is a keyed BLAKE2b hash of all other fields, with the receiver's peer ID inserted after the timestamp. That peer
+ID is empty for multicast, and for a receiver whose ID is not known yet.
+
+A receiver rejects a timestamp that differs from its own clock by more than a configured tolerance, so the nodes' clocks
+must agree that closely. It remembers a stream's recent timestamps until the newest is older than the tolerance. A
+replayed datagram is therefore either recognized as a duplicate or rejected as too old.
 """
 
 from __future__ import annotations
@@ -30,7 +35,10 @@ if TYPE_CHECKING:
 HASH_SIZE: Final = 16
 STREAM_SIZE: Final = 8
 _SENDER_SIZE: Final = STREAM_SIZE - 2
-"""Leading bytes that all streams of one sender share."""
+"""Number of bytes at the start of a stream ID that identify the sending process.
+
+The stream ID is a field in the header of a signed datagram. These bytes stay the same until the sender restarts.
+"""
 KEY_IDS: Final = range(256)
 KEY_SIZES: Final = range(16, 65)
 """Valid key lengths in bytes."""
@@ -38,9 +46,12 @@ _HEAD = Struct(">BB8sQ")
 OVERHEAD: Final = _HEAD.size + HASH_SIZE
 """Bytes that authentication adds to a datagram."""
 REPLAY_WINDOW: Final = 1024
-"""Stamps remembered per stream. A datagram that is overtaken by more than this many is rejected."""
+"""Number of recent timestamps that are remembered for each sender, to detect replayed datagrams.
+
+A datagram that was overtaken by more than this many newer ones can no longer be checked, and is rejected.
+"""
 MAX_STAMP_LEAD: Final = 1_000_000
-"""Microseconds by which stamps may run ahead of a clock that was set back."""
+"""Microseconds by which a sender's timestamps may run ahead of its clock after the clock was set back."""
 
 
 class Rejection(NamedTuple):
@@ -79,7 +90,10 @@ def key_id_of(signed: bytes) -> int:
 
 
 def sender_of(signed: bytes) -> bytes:
-    """Return the part of the stream ID in an authentication header that stays the same until its sender restarts."""
+    """Return the bytes in a signed datagram's header that identify the sending process.
+
+    They are the start of the header's stream ID, and change only when the sender restarts.
+    """
     return signed[2 : 2 + _SENDER_SIZE]
 
 
@@ -89,7 +103,7 @@ class DatagramSigner:
     __slots__ = ("_key", "_key_id", "_last", "stream")
 
     def __init__(self, key_id: int, key: bytes, stream: bytes) -> None:
-        """`key_id` is 0 to 255, `stream` 8 random octets."""
+        """Create a signer. `key_id` is 0 to 255, and `stream` is the 8-byte stream ID."""
         self._key_id = key_id
         self._key = key
         self._last = 0
@@ -101,9 +115,10 @@ class DatagramSigner:
         self._key = key
 
     def sign(self, datagram: bytes, receiver: bytes, now: int, key_id: int = 0, key: bytes = b"") -> bytes:
-        """Return the datagram with its authentication header. A `key` is used instead of the signer's own.
+        """Return the datagram with an authentication header in front of it.
 
-        `receiver` is the peer ID, or empty for any peer. `now` is in microseconds since the epoch.
+        It is signed with this signer's key, unless `key` and `key_id` give another. `receiver` is the ID of the peer
+        that may accept it, or empty for any peer. `now` is in microseconds since the epoch.
         """
         if self._last - now > MAX_STAMP_LEAD:
             # Stamps must not decrease within a stream, and receivers reject those in the future.
@@ -118,7 +133,7 @@ def _next_stream(stream: bytes) -> bytes:
 
 
 class _Stream:
-    """Replay detection state for one sender since its startup."""
+    """Remembers the timestamps of recent signed datagrams from one sending process, to detect replays."""
 
     __slots__ = ("_floor", "_order", "_seen", "newest")
 
@@ -129,7 +144,7 @@ class _Stream:
         self.newest = 0
 
     def take(self, stamp: int) -> bool:
-        """Record a stamp and return whether it is new."""
+        """Record a datagram's timestamp, and return whether it is new rather than a replay."""
         if stamp <= self._floor or stamp in self._seen:
             return False
         self._seen.add(stamp)
@@ -155,7 +170,11 @@ class DatagramVerifier:
         tolerance: int = 30_000_000,
         limit: int = 1024,
     ) -> None:
-        """Accept any of `keys`, by key ID. `tolerance` is in microseconds; `limit` bounds the streams tracked."""
+        """Create a verifier that accepts datagrams signed with any of `keys`, which maps key IDs to keys.
+
+        `tolerance` is the maximum clock skew plus network delay, in microseconds. `limit` is the maximum number of
+        senders that are tracked to detect replayed datagrams.
+        """
         self._keys = keys
         self._own_id = own_id
         self._own_stream = own_stream[:_SENDER_SIZE]
@@ -168,9 +187,10 @@ class DatagramVerifier:
         self._keys = keys
 
     def verify(self, signed: bytes, now: int, key: bytes | None = None) -> bytes | Rejection:
-        """Return the inner datagram, or the reason for rejecting it. `now` is in microseconds since the epoch.
+        """Check a signed datagram, and return its content or the reason for rejecting it.
 
-        A `key` is used instead of the verifier's own, whatever ID the datagram gives it.
+        `now` is in microseconds since the epoch. If `key` is given, the MAC is checked with it instead of the
+        verifier's own keys, and the key ID in the datagram is ignored.
         """
         if len(signed) < OVERHEAD or signed[0] & ID_MASK != AUTHENTICATED:
             return NOT_AUTHENTICATED
@@ -198,7 +218,10 @@ class DatagramVerifier:
         return None if known.take(stamp) else REPLAYED
 
     def _forget(self, now: int) -> bool:
-        """Drop the streams whose stamps are all too old to be replayed, and return whether there were any."""
+        """Drop the replay detection state of senders whose newest timestamp is older than the tolerance.
+
+        A replay of their datagrams would be rejected as too old anyway. Return whether any state was dropped.
+        """
         stale = [stream for stream, known in self._streams.items() if now - known.newest > self._tolerance]
         for stream in stale:
             del self._streams[stream]

@@ -48,7 +48,7 @@ FORGET_SUBSCRIBER: Final = 10
 FORGET_SELECTION: Final = 11
 TOKEN: Final = 12
 FORGET_TOKEN: Final = 13
-"""TOKEN and FORGET_TOKEN are Forebay extensions."""
+"""The declaration kind that withdraws a liveliness token. Like TOKEN, it is a Forebay extension."""
 
 _PERIOD_LIMIT = 1 << 32
 _MODES = frozenset(SubscriptionMode)

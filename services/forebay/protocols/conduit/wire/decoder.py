@@ -90,11 +90,14 @@ _CONDUITS = 256
 def decode(
     datagram: bytes | bytearray | memoryview, number_bits: int, long_conduit: int = -1
 ) -> tuple[list[Message], Malformed | None]:
-    """Return the messages of a datagram, and the error that stopped decoding, if any.
+    """Decode a datagram, and return its messages and the error that stopped decoding, if any.
 
-    `number_bits` is the session's sequence number width; a wider number is an error, except on `long_conduit`. A
-    CONDUIT marker applies to the rest of the datagram, as in zhe. The protocol specification applies it to one message
-    only, so senders use a single conduit per datagram. Messages before an error are valid.
+    The messages before an error are valid. `number_bits` is the size of the session's sequence numbers, and a larger
+    number is an error. The exception is the channel `long_conduit`, which uses 28 bits.
+
+    A CONDUIT marker selects the channel for the rest of the datagram, as it does in the zhe C library. The protocol
+    specification applies a marker to one message only. Because of that difference, senders never mix channels in a
+    datagram.
     """
     data, numbers = bytes(datagram), 1 << number_bits
     messages: list[Message] = []
@@ -192,7 +195,7 @@ def _read_declare(reader: Reader, head: int, conduit: int) -> Declare:
 
 
 def _read_fragment(reader: Reader, head: int, conduit: int) -> Fragment | FragmentRun:
-    """Read a FRAGMENT marker and the message that follows it."""
+    """Decode one or more fragments of a large sample: a FRAGMENT header, and then the sample message."""
     base = reader.number()
     if not head & N:
         raise UnreadableError("the fragment has no fragment count")

@@ -81,7 +81,7 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.wire.messages import Message, Properties
 
 COMPACT_CONDUITS = range(1, 5)
-"""Conduits with a one-octet marker."""
+"""The channel numbers that can be encoded in a single byte at the start of a datagram."""
 
 
 def encode(out: bytearray, message: Message) -> None:

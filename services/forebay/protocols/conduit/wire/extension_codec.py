@@ -1,4 +1,7 @@
-"""Encoding and decoding of the messages that require negotiated extras."""
+"""Encodes and decodes the messages that may be used only with negotiated protocol extensions.
+
+Examples are queries, pull requests and selective acknowledgements.
+"""
 
 from __future__ import annotations
 

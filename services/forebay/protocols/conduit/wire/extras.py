@@ -1,14 +1,17 @@
 """Negotiation of the protocol extensions ("extras") that Forebay nodes use with each other.
 
-A node advertises its extras in a property of OPEN and ACCEPT, so they are negotiated per session. The property ID is
-odd (vendor-specific), so zhe ignores it, and a peer that omits it gets the plain protocol. The value starts with a
-magic octet and a version, because other vendors may use the same ID. Four variable-length integers follow: the extras
-as a bit mask, the sequence number width, the maximum reassembled sample size, and the number of multicast conduits.
-Anything after them is reserved for later releases and ignored.
+A node lists its extensions in a property of the handshake messages OPEN and ACCEPT, so they are negotiated for each
+session. The property has an odd ID, which marks it as vendor-specific, so the zhe C library ignores it. A peer that
+omits the property gets the protocol without extensions.
 
-Long sequence numbers need the unicast conduit to have the same number on both nodes. They apply to that conduit and,
-with selective acknowledgements, to all conduits of nodes that share no multicast group. Other conduits use the width
-that all peers share, which OPEN carries in a standard property.
+The property's value starts with a magic byte and a version, because other vendors may use the same ID. Four
+variable-length integers follow: the extensions as a bit mask, the number of bits in a sequence number, the maximum size
+of a fragmented sample, and the number of multicast channels. Further bytes are reserved and ignored.
+
+Two nodes can agree on 28-bit sequence numbers only if they have the same number of multicast channels. They then use 28
+bits on their unicast channel. If they also use selective acknowledgements and do not communicate through a multicast
+group, they use 28 bits on all channels. Any other channel uses the size that is common to all peers, which a standard
+property of OPEN states.
 """
 
 from __future__ import annotations
@@ -45,11 +48,17 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.wire.messages import Declaration, Message, Properties
 
 DURABLE: Final = 121
-"""Subscriber property without a value: a durable subscription stores the samples before they are acknowledged."""
+"""The ID of the property that marks a declared subscriber as durable.
+
+Such a subscriber stores samples before they are acknowledged. The property has no value.
+"""
 EXTRAS: Final = 123
 """Session property: the extras that the sender offers."""
 HISTORY: Final = 125
-"""Subscriber property: the number of recent samples per resource that it requests on subscribing."""
+"""The ID of the property with which a new subscriber asks for past samples.
+
+Its value is how many recent samples to send for each resource.
+"""
 UNICAST: Final = 127
 """Resource property without a value: the resource allows at most one subscriber."""
 LONG_NUMBER_BITS: Final = 28
@@ -71,17 +80,24 @@ class Extra(IntFlag):
     LIVELINESS = 8
     """Liveliness tokens."""
     QUERIES = 16
-    """Selections, bindings, queries, pulls, batches, and closing or migrating conduits."""
+    """Support for queries and several related features.
+
+    These are numeric IDs for URI patterns (selections), additional IDs (bindings), pull requests, batches of samples,
+    and closing or switching channels.
+    """
     SELECTIVE_ACKS = 32
-    """SACK messages and growing windows, on conduits to a single peer."""
+    """Support for selective acknowledgements (SACK), and for transmit windows that grow.
+
+    Both apply only to channels that lead to a single peer.
+    """
     RESUMPTION = 64
-    """Sessions that outlast an outage and follow an address change."""
+    """Support for resuming a session after an outage, and for keeping it when a peer's address changes."""
     DISCARDS = 128
-    """Acknowledgements that list the samples which no subscriber took."""
+    """Support for telling a sender, in acknowledgements, which of its samples no subscriber received."""
     FRAGMENT_RUNS = 256
-    """Large TCP frames with many fragments under one header."""
+    """Support for sending many fragments of a large sample in one TCP frame, with a single header."""
     LOSSES = 512
-    """Acknowledgements that list the samples which a closing node has not taken."""
+    """Support for telling a sender, in acknowledgements, which samples the receiver dropped at shutdown."""
 
 
 _KNOWN = Extra(sum(Extra))
@@ -92,13 +108,14 @@ class Extras(NamedTuple):
 
     offered: Extra = Extra(0)
     number_bits: int = DEFAULT_NUMBER_BITS
-    """Sequence number width: 14 or 28."""
+    """Number of bits in a sequence number that the node offers, or that was negotiated: 14 or 28."""
     largest_sample: int = 0
     """Maximum size in bytes of a fragmented sample. After negotiation, the peer's limit."""
     conduits: int = 0
-    """Number of multicast conduits (after negotiation, the peer's), or 0 if not advertised.
+    """The number of multicast channels that a node has, or 0 if it has not stated that.
 
-    It is also the wire number of the unicast conduit.
+    After negotiation, this is the peer's value. It is also the number of that node's unicast channel, which is numbered
+    after its multicast channels.
     """
 
 
@@ -112,7 +129,10 @@ def extras_property(extras: Extras) -> tuple[int, bytes]:
 
 
 def read_extras(properties: Properties) -> Extras:
-    """Return the extras that a peer offers, or `NO_EXTRAS` if the property is missing, invalid or another vendor's."""
+    """Return the protocol extensions that a peer offers in the properties of its handshake message.
+
+    Return `NO_EXTRAS` if the property that lists them is missing or invalid, or has another vendor's format.
+    """
     value = property_value(properties, EXTRAS)
     if value is None or not value.startswith(_MAGIC):
         return NO_EXTRAS
@@ -125,7 +145,12 @@ def read_extras(properties: Properties) -> Extras:
 
 
 def agreed(ours: Extras, theirs: Extras) -> Extras:
-    """Negotiate: return the common extensions, the narrower sequence number width and the peer's size limit."""
+    """Return the protocol extensions that this node (`ours`) and a peer (`theirs`) can use together.
+
+    The result has the extensions that both offer and, if both support fragments, the peer's limit on the sample size.
+    Its sequence numbers have the smaller of the two widths, or the default width if the nodes have different numbers of
+    multicast channels.
+    """
     both = ours.offered & theirs.offered
     largest = theirs.largest_sample if Extra.FRAGMENTS in both else 0
     alike = ours.conduits == theirs.conduits
@@ -159,7 +184,7 @@ def unicast_property() -> tuple[int, bytes]:
 
 
 def is_unicast(properties: Properties) -> bool:
-    """Return whether the properties limit a resource to one subscriber."""
+    """Return whether the properties of a resource declaration say that it may have only one subscriber."""
     return property_value(properties, UNICAST) is not None
 
 
@@ -185,10 +210,11 @@ _EXTENSION_DECLARATIONS: dict[type, Extra] = {
 
 
 def needed_for(message: Message) -> Extra:
-    """Return the extras that a peer must have negotiated to receive `message`.
+    """Return the protocol extensions that a peer must support before it may be sent `message`.
 
-    zhe closes the session on an extension message, and may crash on a selection ID. It answers UNSUPPORTED to a
-    subscription mode other than push, and closes the session if that subscription was already committed.
+    This protects programs that use the zhe C library. Such a program closes the session if it gets an extension
+    message, and may crash if it gets the ID of a selection (a URI pattern). It also supports only push subscriptions.
+    It refuses another mode with UNSUPPORTED within a transaction, and closes the session outside of one.
     """
     if isinstance(message, Data):
         return _needed_for_ids(message.rid, message.prid or 0)

@@ -27,11 +27,14 @@ def split_payload(payload: bytes, chunk_size: int) -> list[bytes]:
 
 
 class Reassembler:
-    """Reassembles the fragments of one channel of one peer, which must arrive in sequence order.
+    """Reassembles a fragmented sample that one peer sends on one channel.
 
-    It holds one sample of at most `limit` bytes. The fragments of a sample are numbered consecutively, so any other
-    message between them means that the rest was lost. Each loss is reported once, to `lost`. A complete sample is held
-    until `delivered` is called, because its last fragment is retransmitted if a subscriber refuses it.
+    Fragments must be added in sequence order. One sample of at most `limit` bytes is reassembled at a time. Its
+    fragments have consecutive sequence numbers, so if any other message arrives between them, the sample cannot be
+    completed. The callback `lost` is called once for each such sample.
+
+    A complete sample is kept until `delivered` is called. If a subscriber refuses the sample, the sender retransmits
+    only the last fragment, and the sample is then offered again.
     """
 
     __slots__ = ("_abandoned", "_limit", "_lost", "_mask", "_payload", "_received", "_series", "_whole")
@@ -45,12 +48,15 @@ class Reassembler:
         self._series: Fragment | None = None
         """First fragment of the sample being reassembled."""
         self._abandoned: int | None = None
-        """Base number of the last abandoned sample, whose remaining fragments may still arrive."""
+        """The first sequence number of the last sample whose reassembly was given up.
+
+        Later fragments of that sample are dropped without reporting the loss again.
+        """
         self._whole: Data | WriteData | None = None
 
     @property
     def busy(self) -> bool:
-        """Whether a complete or partial sample is held."""
+        """Whether a sample is being reassembled, or has been reassembled and is waiting to be delivered."""
         return self._series is not None
 
     def begins(self, fragment: Fragment) -> bool:
@@ -76,7 +82,11 @@ class Reassembler:
         return self._extend(self._series, fragment, position)
 
     def inner_left(self, previous: Fragment) -> int:
-        """Return how many fragments follow `previous` before the last, or 0 unless it is the latest that was added."""
+        """Return how many middle fragments of the sample are still to come after the fragment `previous`.
+
+        Middle fragments are all but the sample's first and last. The result is 0 if `previous` is not the most recently
+        added fragment, or if its size differs from that of the first fragment.
+        """
         first = self._series
         if first is None or (previous.base, previous.total) != (first.base, first.total):
             return 0
@@ -85,7 +95,10 @@ class Reassembler:
         return max(0, first.total - 1 - self._received) if is_latest and is_full else 0
 
     def add_inner(self, chunks: bytes | memoryview, count: int) -> None:
-        """Add the payloads of the next `count` fragments: at most `inner_left`, each of the size of the first."""
+        """Append the payloads of the next `count` fragments, none of which may be the sample's last.
+
+        Each must have the size of the first fragment.
+        """
         self._payload += chunks
         self._received += count
 
@@ -129,7 +142,10 @@ class Reassembler:
         return ""
 
     def _drop_orphan(self, fragment: Fragment) -> None:
-        """Drop a fragment whose sample was abandoned or whose first fragment never arrived."""
+        """Drop a fragment that cannot be used, because the earlier fragments of its sample are missing.
+
+        The sample is reported as lost, unless that has been done already.
+        """
         self.interrupted()
         if fragment.base != self._abandoned:
             self._abandoned = fragment.base

@@ -1,7 +1,7 @@
-"""Length-prefixed framing of datagrams on a TCP stream.
+"""Sends datagrams over a TCP stream by putting a length prefix before each one.
 
-The protocol lets a length of 0 switch a stream to unframed mode. That is rejected here, because nothing would bound the
-size of an incomplete message.
+In the protocol, a length of 0 means that the rest of the stream has no prefixes. This module rejects that, because an
+incomplete message could then grow without limit.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
-"""Constants for the first octet of a message: the message ID in the low five bits and three flags above it.
+"""Constants for the first byte of a message, which has a five-bit message ID and three flag bits.
 
-The protocol names flags per message, so several letters share a bit. Flags that a message does not define are sent as
-zero and ignored on receipt.
+The ID is in the low bits. Each flag is named by a letter, and its meaning depends on the message type, so several
+constants have the same value. Flag bits that a message type does not use are sent as zero and ignored on receipt.
 """
 
 from typing import Final
@@ -9,35 +9,55 @@ from typing import Final
 ID_MASK: Final = 0x1F
 
 S: Final = 0x20
-"""Numbered messages and SYNCH: acknowledge immediately."""
+"""Flag of numbered messages and SYNCH that requests an immediate acknowledgement."""
 M: Final = 0x20
-"""ACKNACK: a mask follows. FRAGMENT: the message holds many fragments."""
+"""A header flag with two meanings.
+
+In an acknowledgement (ACKNACK), a bitmap of samples to retransmit follows. In a FRAGMENT message, the message holds
+several fragments.
+"""
 P: Final = 0x20
-"""Session messages and declarations: properties follow."""
+"""Flag of session messages and declarations meaning that properties follow."""
 I: Final = 0x20  # noqa: E741 (the protocol's name)
-"""MIGRATE: only one resource or selection moves."""
+"""Header flag of a MIGRATE message, which moves a sender's traffic to another channel.
+
+If it is set, only the samples with one resource or pattern ID move.
+"""
 H: Final = 0x20
-"""SACK: a subscriber refuses samples, so the sender must hold back new ones."""
+"""Header flag of a selective acknowledgement (SACK) that asks the sender to pause.
+
+It is set while a subscriber on the receiving node is refusing samples.
+"""
 L: Final = 0x20
-"""DISCARD: the subscriber of the samples is closing."""
+"""Flag of a DISCARD message meaning that the samples were dropped because the subscriber is closing."""
 R: Final = 0x40
-"""Data and SYNCH: the reliable channel."""
+"""Flag of data messages and SYNCH that selects the reliable channel."""
 C: Final = 0x40
-"""DECLARE: already committed."""
+"""Header flag of a DECLARE message whose declarations take effect at once, without a transaction."""
 N: Final = 0x40
-"""PULL and FRAGMENT: a count follows."""
+"""Header flag that announces a count field.
+
+In a PULL message, that is the maximum number of samples. In a FRAGMENT message, it is the number of fragments.
+"""
 Z: Final = 0x80
-"""CONDUIT: the compact form."""
+"""Header flag of the CONDUIT prefix, which gives a datagram's channel number.
+
+If it is set, the number is contained in the header byte itself.
+"""
 A: Final = 0x80
-"""Data: the ID of the written resource follows the ID that matched."""
+"""Header flag of a sample message that has two IDs.
+
+The first is the ID that the receiver subscribed to. The second is the ID of the resource that the sample was published
+under.
+"""
 O: Final = 0x20  # noqa: E741 (flags have one-letter names)
-"""AUTHENTICATED: addressed to a single peer."""
+"""Header flag of a signed (AUTHENTICATED) datagram that only one particular peer may accept."""
 U: Final = 0x80
-"""SYNCH: the count of unacknowledged samples follows."""
+"""Header flag of a sender's status message (SYNCH) that includes a count of unacknowledged samples."""
 F: Final = 0x80
-"""PULL and REPLY: final message."""
+"""Flag of PULL and REPLY that marks the final message."""
 G: Final = 0x80
-"""SELECTION and BINDID: the selection id is valid for all nodes."""
+"""Flag of selection and binding declarations meaning that the ID is valid for all nodes."""
 
 SCOUT: Final = 1
 HELLO: Final = 2
@@ -66,9 +86,15 @@ AUTHENTICATED: Final = 26
 SACK: Final = 27
 """Forebay extension: a selective acknowledgement."""
 DISCARD: Final = 28
-"""Forebay extension: lists the samples that the following acknowledgement covers, but that no subscriber took."""
+"""The ID of the message that tells a sender which samples arrived but reached no subscriber.
+
+This Forebay extension is sent directly before the acknowledgement of those samples.
+"""
 
 EXTENSION_IDS: Final = frozenset(
     {BDATA, QUERY, PULL, CONDUIT_CLOSE, FRAGMENT, MIGRATE, REPLY, AUTHENTICATED, SACK, DISCARD}
 )
-"""Messages that require negotiated extras. zhe resets the session on receiving one."""
+"""The IDs of the message types that may be sent only after negotiating a protocol extension.
+
+A device that runs the zhe C library resets its session if it receives one.
+"""

@@ -1,11 +1,15 @@
-"""Message and declaration types, as tuples that mirror the wire format.
+"""The types of the protocol's messages and declarations, as tuples that mirror the wire format.
 
-Sequence numbers are wrapped and leases are in units of 100 ms. A numbered message names the conduit that carries it. A
-resource ID is 0 or greater; a selection ID is the complement of its number (`~number`), so it is negative.
+Sequence numbers wrap around as on the wire, and leases are in units of 100 ms. Each message with a sequence number also
+has a field for its channel (conduit). A resource ID, which stands for a URI, is 0 or greater. A selection ID, which
+stands for a URI pattern, is stored as `~number` and is therefore negative.
 
-zhe knows every declaration except liveliness tokens, but answers UNSUPPORTED to selections, bindings and subscription
-modes other than push. It resets the session on any `ExtensionMessage`. The protocol names most of those messages, but
-leaves the bodies of QUERY and CONDUIT_CLOSE undefined and has no REPLY.
+The zhe C library supports only part of the protocol. It does not know liveliness tokens. It answers UNSUPPORTED to
+selections, to bindings (aliases for IDs), and to subscription modes other than push. It ends the session if it gets any
+`ExtensionMessage`.
+
+The protocol specification names most extension messages. However, it does not define the content of QUERY and
+CONDUIT_CLOSE, and has no REPLY message, so Forebay defines those itself.
 """
 
 from __future__ import annotations
@@ -20,14 +24,17 @@ LEASE_UNIT = 0.1
 MAX_PEER_ID = 16
 """Maximum length of a peer ID in bytes. The minimum is 1."""
 MAX_NACK_BITS = 32
-"""Number of significant bits in an ACKNACK mask."""
+"""Number of significant bits in the retransmission bitmap of an acknowledgement (ACKNACK)."""
 MAX_HELD_RANGES = 32
-"""Maximum number of ranges in a SACK."""
+"""Maximum number of ranges of received samples in a selective acknowledgement (SACK)."""
 MAX_DISCARDED_RANGES = 32
-"""Maximum number of ranges in a DISCARD."""
+"""Maximum number of ranges of discarded samples in a DISCARD message."""
 
 Properties: TypeAlias = tuple[tuple[int, bytes], ...]
-"""Pairs of ID and value. Even IDs belong to the protocol, odd IDs to vendors."""
+"""The optional fields of a message or declaration, as pairs of property ID and value.
+
+The protocol defines the even IDs, and vendors define the odd ones.
+"""
 
 
 class Role(IntFlag):
@@ -78,18 +85,25 @@ class ResultStatus(IntEnum):
     UNSUPPORTED = 6
     OTHER = 7
     FORBIDDEN = 64
-    """It is outside the rights of the device. Forebay extension; releases before 0.10.0 read it as OTHER."""
+    """The declaring device has no permission for this declaration.
+
+    This status is a Forebay extension. Releases before 0.10.0 treat it as OTHER.
+    """
 
 
 class Period(NamedTuple):
-    """Schedule of a periodic subscription: it is open for `duration`, starting at each origin + n * period."""
+    """The schedule of a periodic subscription, in milliseconds.
+
+    Samples are delivered during time windows of length `duration`. The first window starts at `origin`, and another one
+    starts every `period`.
+    """
 
     origin: int
-    """Milliseconds."""
+    """Milliseconds from the declaration of a periodic subscription until its first delivery window opens."""
     period: int
-    """Milliseconds."""
+    """Time between the starts of two windows, in milliseconds."""
     duration: int
-    """Milliseconds; less than the period."""
+    """Milliseconds for which samples may be delivered in each period. It is shorter than the period."""
 
 
 class ResourceDeclaration(NamedTuple):
@@ -112,36 +126,36 @@ class SubscriberDeclaration(NamedTuple):
 
     rid: int
     mode: int = SubscriptionMode.PUSH
-    """A `SubscriptionMode`."""
+    """The delivery mode, as a `SubscriptionMode`."""
     period: Period | None = None
-    """Only for the periodic modes. None is encoded as zeros."""
+    """The schedule of a periodic mode. None is encoded as zeros."""
     properties: Properties = ()
 
 
 class SelectionDeclaration(NamedTuple):
-    """Binds a selection id to a query."""
+    """Declares a selection: a numeric ID, `sid`, that stands for the URI pattern `query`."""
 
     sid: int
     query: str
     globally: bool = False
-    """The id is valid for all nodes."""
+    """Whether the ID is valid for all nodes."""
     properties: Properties = ()
 
 
 class BindingDeclaration(NamedTuple):
-    """Binds an additional ID to a selection."""
+    """Declares `new` as an additional numeric ID for the URI or pattern that the ID `old` stands for."""
 
     old: int
     new: int
     globally: bool = False
-    """The new id is valid for all nodes."""
+    """Whether the new ID is valid for all nodes."""
 
 
 class Commit(NamedTuple):
     """Ends a transaction, which succeeds or fails as a whole. It is the last declaration of its message."""
 
     commit_id: int
-    """0 to 255."""
+    """The ID of the transaction, 0 to 255."""
 
 
 class Result(NamedTuple):
@@ -149,9 +163,9 @@ class Result(NamedTuple):
 
     commit_id: int
     status: int
-    """A `ResultStatus`, 0 to 254."""
+    """The outcome of the transaction, as a `ResultStatus` from 0 to 254."""
     rid: int | None = None
-    """The resource or selection that failed. Present unless the status is OK."""
+    """The ID of the resource or URI pattern whose declaration failed, or None if the status is OK."""
 
 
 class ForgetResource(NamedTuple):
@@ -232,7 +246,7 @@ class Open(NamedTuple):
 
     version: int
     peer_id: bytes
-    """The sender's ID, 1 to 16 bytes."""
+    """The peer ID of the node that wants to open the session, 1 to 16 bytes."""
     lease: int
     """Time that the sender counts as alive after its last datagram, in units of 100 ms; 0 never expires."""
     locators: tuple[str, ...] = ()
@@ -257,17 +271,17 @@ class Close(NamedTuple):
     peer_id: bytes
     """The sender's ID."""
     reason: int
-    """A `CloseReason` or a vendor's code."""
+    """Why the session is closed: a `CloseReason` or a vendor's code."""
 
 
 class KeepAlive(NamedTuple):
-    """Renews the lease of a sender that is otherwise idle."""
+    """KEEPALIVE: tells peers that an idle sender is still alive, so that its session does not time out."""
 
     peer_id: bytes
 
 
 class Synch(NamedTuple):
-    """The sender's position on one channel of a conduit."""
+    """SYNCH: tells the receiver the sender's next sequence number, and how many samples can be retransmitted."""
 
     conduit: int
     reliable: bool
@@ -276,7 +290,10 @@ class Synch(NamedTuple):
     number: int
     """Sequence number of the next sample to be sent."""
     unacked: int | None = None
-    """Number of preceding samples that can be retransmitted; None means none."""
+    """Number of samples directly before `number` that the sender still has, and so can retransmit.
+
+    None means the same as 0.
+    """
 
 
 class AckNack(NamedTuple):
@@ -286,7 +303,10 @@ class AckNack(NamedTuple):
     number: int
     """First sequence number not received."""
     mask: int | None = None
-    """If present, requests `number`, and number + 1 + i for each set bit i."""
+    """The samples that the receiver asks to have retransmitted, or None if it asks for none.
+
+    Any value requests the sequence number `number`. Each set bit i also requests `number + 1 + i`.
+    """
 
 
 class SelectiveAck(NamedTuple):
@@ -294,23 +314,42 @@ class SelectiveAck(NamedTuple):
 
     conduit: int
     number: int
-    """First sequence number not delivered. The other fields are offsets from it."""
+    """The sequence number of the first sample that has not been delivered to subscribers.
+
+    The fields `announced` and `held` are offsets from this number.
+    """
     paused: bool = False
-    """A subscriber refuses the sample `number`, so the sender must hold back new ones."""
+    """Whether the sender must pause.
+
+    It must while a subscriber is refusing the sample with the sequence number `number`.
+    """
     announced: int = 0
-    """In a reply to a SYNCH, the end of the samples known to be sent. Those that are not held are lost."""
+    """Number of samples, counted from `number`, that the receiver knows to have been sent.
+
+    It is set only in a reply to the sender's status message (SYNCH). Any of those samples that are not listed in `held`
+    have been lost.
+    """
     held: tuple[tuple[int, int], ...] = ()
     """Ascending ranges, each excluding its end, of the samples that the receiver has buffered."""
 
 
 class DiscardAck(NamedTuple):
-    """DISCARD: an acknowledgement, and the samples before it that no subscriber took. Forebay extension."""
+    """An acknowledgement that also lists the acknowledged samples which no subscriber received.
+
+    This DISCARD message is a Forebay extension.
+    """
 
     ack: AckNack | SelectiveAck
     ranges: tuple[tuple[int, int], ...]
-    """Ascending ranges, each excluding its end, as negative offsets from the number of the acknowledgement."""
+    """The ranges of discarded samples, in ascending order, as (start, end) pairs that exclude the end.
+
+    The values are offsets from the sequence number in `ack`. They count backward from it, so none is positive.
+    """
     is_loss: bool = False
-    """Whether the samples were for a subscriber that is closing, so that they are lost if all others are too."""
+    """Whether the samples were discarded because their subscriber is shutting down.
+
+    The sender counts them as lost if that is true of all their subscribers.
+    """
 
     @property
     def conduit(self) -> int:
@@ -326,9 +365,12 @@ class Data(NamedTuple):
     s: bool
     number: int
     rid: int
-    """The resource or selection that matched."""
+    """The numeric ID that the receiver has subscribed to. It stands for a URI or a URI pattern."""
     prid: int | None
-    """The resource that was written, if it differs from `rid`; 0 ends the reply to a PULL."""
+    """The ID of the resource that was published, if the receiver subscribed under another ID (`rid`).
+
+    The special value 0 marks the end of the samples that are sent in reply to a PULL, or of a replayed history.
+    """
     payload: bytes
 
 
@@ -349,7 +391,10 @@ class Declare(NamedTuple):
     conduit: int
     s: bool
     committed: bool
-    """Not part of a transaction: the receiver closes the session if it cannot accept a declaration."""
+    """Whether the declarations take effect at once, rather than as part of a transaction.
+
+    If the receiver then refuses one of them, it may close the session.
+    """
     number: int
     declarations: tuple[Declaration, ...]
 
@@ -363,7 +408,7 @@ class Ping(NamedTuple):
     """Requests a PONG, to measure the round-trip time."""
 
     hash: int
-    """Below 2^16."""
+    """A number below 2^16 that the PONG repeats."""
 
 
 class Pong(NamedTuple):
@@ -381,7 +426,7 @@ class BatchData(NamedTuple):
     number: int
     rid: int
     prids: tuple[int, ...] | None
-    """The resource of each sample, if they differ from `rid`."""
+    """For each sample, the ID of the resource that was published; None if that is `rid` for all samples."""
     payloads: tuple[bytes, ...]
 
 
@@ -391,7 +436,7 @@ class Pull(NamedTuple):
     conduit: int
     s: bool
     final: bool
-    """This is the subscriber's last pull."""
+    """Whether the subscriber will pull no more. The publishing node then discards the samples buffered for it."""
     number: int
     rid: int
     limit: int | None = None
@@ -428,7 +473,10 @@ class Reply(NamedTuple):
     conduit: int
     s: bool
     final: bool
-    """Ends this node's replies. The payload of a final reply is empty or an error message."""
+    """Whether this is the sending node's last message for the query.
+
+    Such a message carries no result. Its payload is empty or an error message.
+    """
     number: int
     query: int
     """ID chosen by the requester."""
@@ -438,7 +486,7 @@ class Reply(NamedTuple):
 
     @property
     def reliable(self) -> bool:
-        """Always True: this message is only sent reliably."""
+        """Always True, because a reply to a query is always sent on the reliable channel."""
         return True
 
 
@@ -456,16 +504,22 @@ class ConduitClose(NamedTuple):
 
 
 class Migrate(NamedTuple):
-    """Moves traffic from another conduit to this one."""
+    """MIGRATE: the sender moves its samples from the channel `old` to the channel `conduit`."""
 
     conduit: int
     number: int
     old: int
-    """The previous conduit."""
+    """The number of the channel that the sender's samples are moving away from."""
     rid: int | None
-    """The resource or selection that moves. If None, all of them move and the old conduit is closed."""
+    """The ID of the resource or URI pattern whose samples move to the new channel.
+
+    If it is None, all samples move, and the old channel is closed.
+    """
     reliable_next: int
-    """Next sequence number of the old conduit's reliable channel."""
+    """The sequence number that the next reliable message on the old channel would have had.
+
+    The receiver accepts the move only after it has received all messages before that number.
+    """
     unreliable_next: int
     """Next sequence number of the old conduit's unreliable channel."""
 
@@ -476,12 +530,15 @@ class Migrate(NamedTuple):
 
     @property
     def s(self) -> bool:
-        """Always False: MIGRATE uses this bit for the I flag."""
+        """Whether the message requests an immediate acknowledgement, which is always False.
+
+        In a MIGRATE message, the header bit for that request has another meaning.
+        """
         return False
 
 
 MIN_RUN_CHUNK_BYTES = 64
-"""Limits the number of fragments that a datagram can make its receiver handle."""
+"""Minimum fragment size in a multi-fragment message. It limits the work that one datagram can cause."""
 
 
 class FragmentRun(NamedTuple):
@@ -489,11 +546,15 @@ class FragmentRun(NamedTuple):
 
     base: int
     total: int
-    """These two are as in `Fragment`."""
+    """Number of fragments in the whole sample."""
     chunk_size: int
     """Payload size of each fragment. The last may be smaller."""
     chunks: Data | WriteData
-    """The sample's message, with the number of the run's first fragment, and the payloads of all."""
+    """A sample message that carries this run of fragments.
+
+    Its sequence number is that of the run's first fragment. Its payload is the concatenation of the fragments'
+    payloads.
+    """
 
     @property
     def conduit(self) -> int:
@@ -502,7 +563,7 @@ class FragmentRun(NamedTuple):
 
     @property
     def reliable(self) -> bool:
-        """Whether it is on the reliable channel, as a valid run is."""
+        """Whether the fragments are sent reliably. A message with several unreliable fragments is invalid."""
         return self.chunks.reliable
 
     @property
@@ -517,7 +578,7 @@ class FragmentRun(NamedTuple):
 
     @property
     def length(self) -> int:
-        """The number of fragments in the run."""
+        """The number of fragments that this message contains."""
         return -(-len(self.chunks.payload) // self.chunk_size)
 
     def fragment(self, index: int, mask: int) -> Fragment:
@@ -536,7 +597,7 @@ class Fragment(NamedTuple):
     total: int
     """Number of fragments, at least 2."""
     chunk: Data | WriteData
-    """The sample's message, with this fragment's part of the payload."""
+    """A sample message whose payload is just this fragment's piece of the whole sample."""
 
     @property
     def conduit(self) -> int:
@@ -560,9 +621,9 @@ class Fragment(NamedTuple):
 
 
 ExtensionMessage: TypeAlias = BatchData | Pull | Query | Reply | ConduitClose | Migrate | Fragment
-"""Messages that require negotiated extras."""
+"""The message types that require negotiated protocol extensions."""
 SessionMessage: TypeAlias = Scout | Hello | Open | Accept | Close | KeepAlive | Ping | Pong
-"""Messages that do not belong to a conduit."""
+"""The message types that manage a session, and so have no channel."""
 NumberedMessage: TypeAlias = Data | WriteData | Declare | ExtensionMessage
 """Messages with a sequence number. Each has `conduit`, `reliable`, `s` and `number`."""
 Acknowledgement: TypeAlias = AckNack | SelectiveAck | DiscardAck

@@ -19,17 +19,20 @@ class PropertyId(IntEnum):
     """IDs of the standard properties."""
 
     VENDOR = 0
-    """DDSI vendor code."""
+    """The code of the sender's vendor, as assigned for the DDS interoperability wire protocol (DDSI)."""
     CONDUITS = 2
     """Number of conduits that the sender supports; default 1."""
     NUMBER_BITS = 4
     """Sequence number width; default 14."""
     RELIABILITY = 6
-    """1, the default, or 0."""
+    """Whether a resource is reliable: 1, the default, or 0."""
     DURABILITY = 8
-    """A `Durability`."""
+    """How long a resource's samples are retained, as a `Durability`."""
     COMMIT_MODE = 10
-    """Number of pending declarations that the sender handles while it processes a commit."""
+    """Number of further declarations that the sender can handle while it is committing a transaction.
+
+    The protocol defines this property, but Forebay does not use it.
+    """
     AUTHENTICATION = 12
     CLIENT_HASH = 14
 
@@ -43,7 +46,7 @@ class Durability(IntEnum):
 
 
 DEFAULT_NUMBER_BITS = 14
-"""Applies if OPEN omits the property."""
+"""The sequence number width that applies if OPEN omits the property."""
 
 
 class Qos(NamedTuple):

@@ -1,7 +1,8 @@
-"""Reads the datagrams that only continue a stream of reliable samples, without an object for each sample.
+"""A fast decoder for the common case of datagrams that hold only consecutive samples of one resource.
 
-Once a message is decoded, the header of the next one is predictable, and comparing costs less than decoding. A run
-ends before the first datagram that holds anything else, which is left to `decoder`.
+It handles reliable samples only. After one sample message, the header bytes of the next one can be predicted, and
+comparing bytes is faster than decoding them. No message object is created for each sample. This decoder stops at the
+first datagram that contains anything else, and leaves it to the general `decoder` module.
 """
 
 from __future__ import annotations
@@ -23,9 +24,9 @@ _ASKING_HEAD = _HEAD | S
 
 
 def read_sample_run(datagrams: Iterable[bytes], previous: Data, mask: int) -> Iterator[tuple[list[bytes], bool]]:  # noqa: C901 (a loop without calls)
-    """Read the leading datagrams that hold only the samples after `previous`. Numbers wrap at `mask`.
+    """Decode datagrams for as long as they contain only the samples that directly follow `previous`.
 
-    Yield the payloads of each, and whether it requests an acknowledgement.
+    For each datagram, yield its payloads and whether it requests an acknowledgement. Sequence numbers wrap at `mask`.
     """
     marker, wire_id = conduit_marker(previous.conduit), vle(id_to_wire(previous.rid))
     first = previous.number + 1
@@ -98,9 +99,11 @@ def read_fragment_run(
 
 
 def _block(number: int, tail: bytes) -> tuple[int, int, bytes]:
-    """Return a sequence number's first octet, the end of that octet's block, and the other octets followed by `tail`.
+    """Encode a sequence number in parts, from which the encodings of the next numbers can be predicted.
 
-    Within a block of 128 numbers, only the first octet changes.
+    Within a block of 128 sequence numbers, only the first encoded byte changes, and it increases by one for each
+    number. Return that byte, its exclusive upper bound within the block, and the remaining encoded bytes followed by
+    `tail`.
     """
     octets = vle(number)
     return octets[0], (octets[0] | 0x7F) + 1, octets[1:] + tail

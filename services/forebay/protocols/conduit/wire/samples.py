@@ -18,20 +18,30 @@ if TYPE_CHECKING:
     from forebay.protocols.conduit.wire.messages import Message
 
 _PLAIN = tuple(head & ID_MASK == SDATA and not head & A for head in range(256))
-"""For each first octet, whether it starts an SDATA without a second ID."""
+"""A lookup table that tells from a message's first byte whether the fast decoder can handle it.
+
+The entry is True for a sample (SDATA) message without the optional second resource ID.
+"""
 _RELIABLE = tuple(bool(head & R) for head in range(256))
 _SYNC = tuple(bool(head & S) for head in range(256))
 _OCTETS_2, _OCTETS_3, _OCTETS_4, _OCTETS_5 = (1 << 7 * octets for octets in range(1, 5))
-"""The smallest integers of each encoded size. A partial sum reaches one if its last octet has the continuation bit."""
+"""The smallest integers whose variable-length encoding takes 2, 3, 4 and 5 bytes.
+
+The decoder adds up bytes without masking their continuation bit. If the sum so far reaches the next of these values,
+that bit was set, and another byte follows.
+"""
 _STARTS = tuple([bytes((head, octet)) for octet in range(256)] for head in (SDATA, SDATA | R))
-"""The first two octets of an unreliable and of a reliable sample, by the second."""
+"""A table of the possible first two bytes of a sample message, precomputed for fast encoding.
+
+`_STARTS[reliable][n]` is the header byte followed by `n`, the first byte of the encoded sequence number.
+"""
 
 
 def read_samples(data: bytes, at: int, conduit: int, numbers: int, messages: list[Message]) -> int:  # noqa: C901 (a loop without calls)
-    """Append the plain samples that start at `at` to `messages`, and return the offset of the first other message.
+    """Decode consecutive ordinary samples from offset `at` into `messages`, and return the end offset.
 
-    Sequence numbers must be less than `numbers`. Anything unusual, such as a payload of 16 KiB or more or a malformed
-    field, ends the run and is left to the general decoder.
+    Sequence numbers must be less than `numbers`. Decoding stops at anything unusual, such as a second resource ID, a
+    payload of 16 KiB or more or a malformed field, which is left to the general decoder.
     """
     plain, reliable, sync, make, append = _PLAIN, _RELIABLE, _SYNC, tuple.__new__, messages.append
     size = len(data)
@@ -95,5 +105,5 @@ def encode_samples(
         if len(middles) == 1:
             messages += map(middles[len(block[0])].join, zip(starts, block, strict=True))
         else:
-            messages += [start + middles[len(each)] + each for start, each in zip(starts, block, strict=True)]
+            messages += [start + middles[len(payload)] + payload for start, payload in zip(starts, block, strict=True)]
     return messages

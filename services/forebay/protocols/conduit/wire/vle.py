@@ -32,7 +32,11 @@ def vle_size(number: int) -> int:
 
 
 def id_to_wire(rid: int) -> int:
-    """Return the wire value of a resource ID or a (negative) selection ID."""
+    """Convert an ID to the non-negative integer that is sent on the wire.
+
+    A resource ID becomes an even number. The ID of a URI pattern (a selection) is negative in memory, and becomes an
+    odd number.
+    """
     return rid << 1 if rid >= 0 else ~rid << 1 | 1
 
 

@@ -1,15 +1,20 @@
-"""Load balancing: sends each message for a group to its least busy member.
+"""Client-side load balancing, which sends each message for a group to the least busy member.
 
-The sender chooses, because only it knows whether a message has been transmitted. It finds the members with a probe that
-routers forward like a multicast, and then sends ordinary confirmed messages, with their duplicate detection.
+The sender chooses the member, because only the sender knows whether a message has already been transmitted. To find the
+members, it sends a discovery request that routers forward to the whole group. It then sends each message directly to
+one member, with the usual confirmation and duplicate detection.
 
-Members report their load from all senders with every answer. A report may be outdated, and several senders may choose
-the same idle member at once, so a member that was taken for idle may decline the message.
+In every answer, a member reports how many unhandled messages it has from all senders. That report can be outdated, and
+several senders can choose the same idle member at once. A member may therefore decline a message if the sender wrongly
+believed it to be idle.
 
-- A member is gone before it has started a message: another member gets the message.
-- A member crashes: its messages are not sent again, because they may have been handled.
-- A subscriber's router crashes: likewise. Its next stream refuses the retransmissions.
-- A member declines: the message goes to another, so later messages can overtake it.
+Failures are handled as follows:
+
+- If a member leaves before it has started to handle a message, another member gets the message.
+- If a member crashes, its messages are not sent again, because it may have handled them.
+- The same applies if the member is a `Subscribe` stream and its router crashes. When the subscriber reconnects, its new
+  stream refuses retransmissions of those messages.
+- If a member declines a message, another member gets it. Later messages can overtake the declined message.
 """
 
 import asyncio
@@ -47,30 +52,39 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
 PROBE_SECONDS = 1.0
-"""Interval at which a sender looks for new members while it has messages."""
+"""Seconds between a sender's searches for new group members, while it has messages to distribute."""
 GATHER_SECONDS = 0.05
-"""Time after the first member's answer for which only idle members get messages, because more may answer."""
+"""Seconds for which a sender waits for further group members to answer after it has found the first.
+
+Until then, only idle members get messages.
+"""
 MAX_DECLINES = 8
-"""Members that may decline one message. The next has to take it."""
+"""Maximum number of times that busy group members may decline one load-balanced message.
+
+The member that is chosen next has to accept it.
+"""
 MAX_DECLINABLE_BYTES = 64 * 1024
-"""A larger message is not worth transmitting twice."""
+"""Maximum size of a message that a member may decline. A larger one is not worth transmitting twice."""
 _IS_ACTIVE = attrgetter("active")
 _TRY_ANOTHER = (DROP_NO_RECIPIENT, DROP_SHUTDOWN, DROP_NO_NETWORK)
-"""Notices that show that a member is gone and has not handled the message."""
+"""The failure reasons after which a load-balanced message is sent to another member of the group.
+
+Each of them shows that the chosen member is gone and has not handled the message.
+"""
 
 
 class OutboxPool(Protocol):
-    """Creates and discards the outboxes of the sending thread."""
+    """Creates and discards a thread's outboxes, which hold its unacknowledged messages to each recipient."""
 
     def open_outbox(self, recipient: str, group: str) -> Outbox:
-        """Return a new outbox."""
+        """Create a buffer (outbox) for the unacknowledged messages sent to `recipient`, a member of `group`."""
 
     def close_outbox(self, outbox: Outbox) -> None:
         """Discard an empty outbox."""
 
 
 class Job(NamedTuple):
-    """A message for one member of the group."""
+    """A load-balanced message, which goes to one member of the group."""
 
     sequence: int
     body: bytes
@@ -88,54 +102,78 @@ class Job(NamedTuple):
 class _Member:
     outbox: Outbox
     turn: float
-    """Equally busy members are chosen in this order. It starts at random, so that senders choose differently."""
+    """Decides between equally busy group members: the one with the lower value gets the next message.
+
+    The initial value is random, so that different senders choose different members.
+    """
     active: bool = True
     unhandled: int = 0
-    """Messages from this balancer."""
+    """Number of this balancer's messages that the member has not handled yet."""
     others: int = 0
-    """Messages from other senders, as last reported."""
+    """Number of messages from other senders that this group member has yet to handle, as it last reported."""
     reported: float = 0.0
-    """Approximate time of that report."""
+    """Approximate time at which the member last reported its load."""
     prefetch: int = DEFAULT_PREFETCH
     can_decline: bool = False
-    """False for a member of an earlier release."""
+    """Whether the member can decline a message. A member of an earlier release cannot."""
     allowance: int = 1
-    """Grows with each handled message, so that a new or stuck member cannot hoard work."""
+    """The maximum number of this sender's messages that the group member may currently have unhandled.
+
+    The limit starts at 1, unless the member has asked for many messages at once. It grows with each message that the
+    member handles. A member that is stuck therefore ties up only a few messages.
+    """
 
     def rank(self) -> tuple[float, float]:
-        """Return a key that is lowest for the member that gets the next message."""
+        """Return a sort key that orders group members by load. The member with the lowest key gets the next message."""
         return (self.unhandled + self.others) / self.prefetch, self.turn
 
     def report(self, load: int, now: float) -> None:
-        """Record the member's number of unhandled messages from all senders."""
+        """Record a load report from this group member.
+
+        `load` is the number of messages from all senders that it has yet to handle.
+        """
         self.others, self.reported = max(0, load - self.unhandled), now
 
 
 class Balancer:
-    """The messages of one name from one thread to one group. Members' filters can differ by message name."""
+    """Distributes one sender's messages of one type (message name) among the members of one group.
+
+    There is a balancer for each message name, because the members can filter by name.
+    """
 
     awaits_handler = True
 
     def __init__(
         self, probe: pb.Parcel, pool: OutboxPool, outgoing: RequestBuffer, settings: ProcessSettings, clock: Clock
     ) -> None:
-        """`probe` gives the sender, the group, the incarnation and the message name."""
+        """Create a load balancer for one sender, one group and one message name.
+
+        `probe` contains these three values. It is the discovery request that the balancer sends to find the group's
+        members.
+        """
         now = clock.monotonic()
         self.recipient = probe.recipient
         self.incarnation = probe.incarnation
         self.next = 1
         """Sequence number of the next message."""
         self.nbytes = 0
-        """Size of the backlog."""
+        """Total bytes of the messages that wait to be given to a group member."""
         self.full = False
-        """Whether the sender must pause."""
+        """Whether so many messages are waiting for a group member that their sender must pause."""
         self.used = now
-        """Approximate time at which there last were messages."""
+        """Approximate time at which this load balancer last had messages to deliver."""
         self.on_progress: Callable[[], None] = lambda: None
         self.on_request_handled: Callable[[int, Outbox, int], None] = lambda *_: None
-        """Called with a request's correlation number, outbox and sequence number. The member may reply later."""
+        """A callback for when a group member has handled a request. The reply may come later.
+
+        It gets the request's correlation number, the send buffer (outbox) for that member, and the request's sequence
+        number.
+        """
         self.is_last_resort: Callable[[str], bool] | None = None
-        """Tells whether the member with an address gets messages only if no other is active."""
+        """A callback that says whether a group member should get messages only if no other is active.
+
+        It is called with the member's address.
+        """
         self._probe = probe
         self._name = probe.probe_name
         self._pool = pool
@@ -150,11 +188,21 @@ class Balancer:
         self._probed = now
         self._probing = False
         self._probed_deadline = math.inf
-        """The deadline that the latest probe has told the members of."""
+        """The deadline that was sent with the latest request to discover group members, or infinity.
+
+        It is the earliest deadline among the messages that were waiting for a member at that time.
+        """
         self._last_served = now
-        """Time at which there last was a member or no need for one, or a probe could still be on its way."""
+        """The start of the timeout after which waiting messages are dropped because the group has no member.
+
+        It is the last time at which the group had a member, no message needed one, or the search had not yet reached
+        the group's routers.
+        """
         self._reached = False
-        """Whether a probe is known to have reached the group's domain since then."""
+        """Whether the search for group members has reached the routers of the group's domain.
+
+        Only a search for the messages that are currently waiting counts.
+        """
 
     @property
     def waiting(self) -> int:
@@ -163,7 +211,7 @@ class Balancer:
 
     @property
     def empty(self) -> bool:
-        """Whether every message has its outcome."""
+        """Whether all messages are finished: none is waiting to be assigned or handled by a group member."""
         return not (self._backlog or any(member.unhandled for member in self._members.values()))
 
     def threads(self) -> list[str]:
@@ -171,12 +219,18 @@ class Balancer:
         return [address for address, member in self._members.items() if member.unhandled]
 
     def uses(self, incarnation: int) -> bool:
-        """Return whether an incarnation is that of this balancer's probes, or of its messages to a member."""
+        """Return whether a message stream with this ID (incarnation) belongs to this load balancer.
+
+        It has one stream for its searches for group members, and one for the messages to each member.
+        """
         outboxes = (member.outbox for member in self._members.values())
         return incarnation == self.incarnation or any(outbox.incarnation == incarnation for outbox in outboxes)
 
     def has_member_except(self, is_excepted: "Callable[[str], bool]") -> bool:
-        """Return whether there is an active member whose address is not excepted."""
+        """Return whether the group has an active member, ignoring some members.
+
+        A member is ignored if `is_excepted` returns True for its address.
+        """
         return any(member.active and not is_excepted(address) for address, member in self._members.items())
 
     def put(
@@ -189,7 +243,10 @@ class Balancer:
         settle: Settle,
         deadline: float = 0.0,
     ) -> None:
-        """Add a message, with the sequence number `next`. Raises `MessageTooLargeError` or `ValueError`."""
+        """Queue a message for the least busy group member.
+
+        The message gets the sequence number `self.next`. Raises `MessageTooLargeError` or `ValueError`.
+        """
         check_header(ttl, flags)
         if flags & SENT_ONCE:
             raise ValueError("a load-balanced message needs a receipt: remove Flag.DROP_OK and Flag.MULTICAST")
@@ -206,14 +263,17 @@ class Balancer:
         self._dispatch()
 
     def withdraw(self, sequence: int) -> None:
-        """Drop a request whose sender has stopped waiting, unless a member has been given it."""
+        """Drop a request because its sender no longer waits for the reply.
+
+        This does nothing if the request has already been assigned to a group member.
+        """
         if job := self._backlog.pop(sequence, None):
             self.nbytes -= job.size
             self._outgoing.count(DROP_EXPIRED, 1)
             self._dispatch()
 
     def probe_answered(self, receipt: pb.Receipt) -> None:
-        """Handle the answer of a member or a router to a probe."""
+        """Handle an answer to this sender's search for group members. It comes from a member or from a router."""
         if receipt.outcome == pb.OUTCOME_MEMBER:
             self._member_found(receipt)
         elif receipt.flags & MULTICAST:
@@ -241,14 +301,18 @@ class Balancer:
         self._dispatch()
 
     def probe_failed(self, end: int, failure: Failure) -> None:
-        """Drop the messages that were waiting when a probe found no member or no route."""
+        """Handle a failed search for group members by dropping the messages that were waiting for it.
+
+        These are the messages with sequence numbers below `end`. Nothing is dropped if a member is already known, or if
+        the failure leaves it open whether the group has members.
+        """
         self._probing = False
         if failure.notice != OUTCOME_UNKNOWN and not self._has_members():
             self.drop_backlog(end, failure)
         self._dispatch()
 
     def drop_backlog(self, end: int, failure: Failure) -> None:
-        """Drop the waiting messages whose sequence numbers are below `end`."""
+        """Fail the messages that still wait for a group member and have sequence numbers below `end`."""
         dropped = [self._backlog.pop(sequence) for sequence in list(self._backlog) if sequence < end]
         if dropped:
             self._outgoing.count(failure.notice, len(dropped))
@@ -257,7 +321,11 @@ class Balancer:
             job.settle(failure)
 
     def tick(self, now: float) -> None:
-        """Look for new members, forget former ones, and give up if none answers. Call about twice per second."""
+        """Do the load balancer's periodic work. Call this about twice per second.
+
+        It searches for new group members and forgets the members that have left. It drops the waiting messages if the
+        search has reached the group's routers, but no member has answered within `block_limit` seconds.
+        """
         self._now = now
         for address, member in list(self._members.items()):
             if not member.active and member.outbox.empty:
@@ -277,18 +345,21 @@ class Balancer:
         self._dispatch()
 
     def crashed(self, threads: Container[str]) -> None:
-        """Give no more messages to the members among these threads, unless they answer another probe."""
+        """Stop giving messages to these crashed group members, until they answer a new search."""
         for address, member in self._members.items():
             if address in threads:
                 member.active = False
                 member.allowance = 1
 
     def reconnected(self, now: float) -> None:
-        """Start the wait for members again, because none could answer while the process had no router."""
+        """Restart the timeout for finding a group member, after the process has reconnected to a router.
+
+        No member could answer while the process was disconnected.
+        """
         self._last_served, self._reached = now, False
 
     def close(self) -> None:
-        """Discard the members' outboxes. The balancer must be empty."""
+        """Discard the send buffer for each group member. The load balancer must have no messages left."""
         if self._gathering:
             self._gathering.cancel()
         for member in self._members.values():
@@ -299,7 +370,7 @@ class Balancer:
         return any(map(_IS_ACTIVE, self._members.values()))
 
     def _dispatch(self) -> None:
-        """Give waiting messages to members that have capacity."""
+        """Assign the queued messages to the least busy group members, for as long as any member has capacity."""
         backlog = self._backlog
         if backlog and (self._now - self._probed >= PROBE_SECONDS or not (self._probing or self._has_members())):
             self._send_probe()
@@ -320,7 +391,10 @@ class Balancer:
         self.on_progress()
 
     def _member_probe(self) -> pb.Parcel:
-        """Return a probe for members. Without any, it tells one that is stopping whether a request cannot wait."""
+        """Build the request that searches for the group's members.
+
+        If no member is known, the request carries the earliest deadline of the waiting messages.
+        """
         probe = pb.Parcel(first=self.next, flags=MULTICAST | NOTIFY_DROP)
         probe.MergeFrom(self._probe)
         waiting = () if self._has_members() else self._backlog.values()

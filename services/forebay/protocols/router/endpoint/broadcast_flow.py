@@ -1,4 +1,7 @@
-"""Asks a router that has a Spill to keep the broadcasts for threads that have fallen behind."""
+"""Asks the router to buffer broadcasts for a Router thread (message endpoint) that cannot keep up.
+
+This requires a router that can spill messages to Redis.
+"""
 
 from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.endpoint.flow_gate import ROUTER
@@ -7,18 +10,21 @@ from forebay.protocols.router.endpoint.request_buffer import RequestBuffer
 
 
 class BroadcastFlow:
-    """The threads of one process whose broadcasts the router has been asked to hold."""
+    """Tracks a process's named threads that are so far behind that the router buffers their broadcasts."""
 
     def __init__(self, outgoing: RequestBuffer) -> None:
         self.router_holds = False
-        """Whether the router honors such requests."""
+        """Whether the router can buffer the broadcasts for a named thread that has fallen behind."""
         self.with_backlog: set[Mailbox] = set()
-        """The threads for which broadcasts may be waiting at the router or in its Spill."""
+        """The Router threads that may still have buffered broadcasts waiting, in the router's memory or in Redis."""
         self._outgoing = outgoing
         self._held: set[Mailbox] = set()
 
     def restart(self, *, router_holds: bool) -> None:
-        """Begin a new attachment, and repeat the requests that still apply."""
+        """After a reconnect, ask the router again to buffer the broadcasts for slow named threads.
+
+        `router_holds` is whether the new router can do that.
+        """
         self.router_holds = router_holds
         if not router_holds:
             self._held.clear()
@@ -27,7 +33,10 @@ class BroadcastFlow:
             self._outgoing.hold_broadcasts(thread.name, hold=True)
 
     def received_held(self, parcel: pb.Parcel, thread: Mailbox) -> None:
-        """Confirm a parcel from a thread's backlog, or note that the backlog has ended."""
+        """Handle a batch of broadcasts that the router had buffered for a slow named thread.
+
+        Acknowledge it if required. An empty batch means that the router has no more.
+        """
         if parcel.held_ticket:
             self._outgoing.confirm_held(thread.name, parcel.held_ticket)
         if parcel.count:
@@ -41,7 +50,10 @@ class BroadcastFlow:
         self.with_backlog.discard(thread)
 
     def received(self, thread: Mailbox) -> None:
-        """Have further broadcasts held if a thread now has enough."""
+        """Check a Router thread's queue after broadcasts have arrived.
+
+        If the queue has reached its limit, ask the router to buffer the thread's later broadcasts.
+        """
         if self.router_holds and thread not in self._held and thread.queue.broadcast_fill >= 1:
             self._held.add(thread)
             self.with_backlog.add(thread)
@@ -49,7 +61,10 @@ class BroadcastFlow:
             thread.gate.waiters[ROUTER] = None
 
     def release(self, thread: Mailbox) -> None:
-        """Ask for a thread's broadcasts again if it has caught up, or else go on waiting."""
+        """Ask the router to resume sending broadcasts to a slow endpoint once its queue is at most half full.
+
+        If the queue is still fuller than that, arrange for this method to be called again when the queue has drained.
+        """
         if thread.queue.broadcast_fill > 1 / 2:
             thread.gate.waiters[ROUTER] = None
         elif thread in self._held:

@@ -1,21 +1,26 @@
-"""Decides when `drain` yields to the event loop, although its thread may send.
+"""Decides whether `drain` yields to the event loop when it has no need to wait.
 
-Each turn of the loop sends a request to the router, so a tight loop that always yielded would pay for one per message.
+Each iteration of the event loop sends one request to the router. A tight sending loop that always yielded would
+therefore send a request for every message. A message to a thread of the same process needs no request, so `drain`
+yields after it and lets that thread's handler keep up.
 """
 
 from time import monotonic
 
 UNBATCHED_CALLS = 16
-"""Calls at the start of a burst that all yield, so that a few messages leave at once."""
+"""Number of `drain` calls at the start of a sending loop that all yield, so that a few messages leave at once."""
 BATCH_CALLS = 512
 BATCH_SECONDS = 0.002
-"""After that, other tasks get a turn at the earlier of these two limits."""
+"""Maximum time for which a tight sending loop runs without yielding. It also yields every `BATCH_CALLS` calls."""
 PAUSE_SECONDS = 0.001
-"""Time of the caller between two calls that ends a burst."""
+"""Time between two calls of `drain` above which they no longer count as a tight sending loop."""
 
 
 class Burst:
-    """Calls of `drain` that follow each other closely."""
+    """Decides whether a sender's call to `drain` yields to the event loop.
+
+    A sender in a tight loop yields only occasionally, so that its messages are sent in batches.
+    """
 
     __slots__ = ("_calls", "_due_at", "_returned_at")
 
@@ -25,17 +30,24 @@ class Burst:
         self._due_at = 0.0
 
     def should_yield(self) -> bool:
-        """Count a call, and return whether it must yield. If so, call `resume` afterwards."""
+        """Count a call of `Thread.drain`, and return whether that call must yield to the event loop.
+
+        If it does yield, the caller must call `resume` afterwards.
+        """
         now = monotonic()
         self._calls = calls = self._calls + 1 if now - self._returned_at < PAUSE_SECONDS else 1
         self._returned_at = now
         return calls <= UNBATCHED_CALLS or calls % BATCH_CALLS == 0 or now >= self._due_at
 
     def end(self) -> None:
-        """Make the next call yield."""
+        """End the current burst of sends, so that the next call of `Thread.drain` yields to the event loop."""
         self._calls = 0
 
     def resume(self) -> None:
-        """Note the end of a wait, which is not the caller's time."""
+        """Record that `Thread.drain` has continued after yielding to the event loop.
+
+        The sender may now run for another `BATCH_SECONDS` before it is due to yield. The time spent in other tasks does
+        not count as a pause between calls of `drain`, which would end the burst.
+        """
         self._returned_at = monotonic()
         self._due_at = self._returned_at + BATCH_SECONDS

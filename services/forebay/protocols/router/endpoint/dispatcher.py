@@ -1,4 +1,4 @@
-"""Delivers what a process receives from its router to its threads."""
+"""Delivers what a client process receives from its router to its named threads (message endpoints)."""
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable
@@ -50,18 +50,22 @@ class DispatchHost(ProbeHost, Protocol):
 
 
 class InboundDispatcher:
-    """Delivers incoming parcels, signals, receipts and crash notices to threads, and queues the receipts."""
+    """Passes incoming messages, flow control signals, receipts and crash notices to named threads."""
 
     def __init__(self, process: DispatchHost) -> None:
         self.broadcasts = BroadcastFlow(process.outgoing)
         self.gaps = BroadcastGaps()
         self.wait_probes = WaitProbes(process)
         self.subscription: pb.Subscription | None = None
-        """Set if the process serves a `Subscribe` stream, whose caller outlives the record of what it has received."""
+        """The request of the gRPC `Subscribe` caller on whose behalf the router runs this client, or None.
+
+        It is None in an application's own client. If it is set, the caller may already have received some messages on
+        an earlier `Subscribe` stream.
+        """
         self._process = process
         self._sequences = SequenceTracker()
         self._overflowing: set[Thread] = set()
-        """Threads that have an active alarm for dropped group messages."""
+        """The Router threads that have raised an alarm because their full queues made them miss broadcasts."""
         self._parts: dict[str, Callable[[Any], None]] = {
             "parcels": self._parcels,
             "signals": self._signals,
@@ -70,7 +74,12 @@ class InboundDispatcher:
         }
 
     def reconnected(self, *, router_holds: bool) -> None:
-        """Begin a new attachment. `router_holds` is False for a router that cannot continue any backlog."""
+        """After a reconnect to a router, start counting missed broadcasts and restore their buffering.
+
+        `router_holds` is whether that router can buffer broadcasts for a named thread (message endpoint) that has
+        fallen behind. If it can, the requests for buffering are sent again. If not, the broadcasts that such threads
+        are known to have missed are reported as lost.
+        """
         slow = [thread.name for thread in self.broadcasts.with_backlog]
         self.gaps.reconnected(slow)
         self.broadcasts.restart(router_holds=router_holds)
@@ -78,7 +87,10 @@ class InboundDispatcher:
             self._report_missed(sum(map(self.gaps.backlog_ended, slow)))
 
     def freight(self, freight: pb.Freight) -> None:
-        """Dispatch the contents of one response."""
+        """Pass the contents of one response from the router to their handlers.
+
+        A response can contain messages, delivery receipts and flow control signals.
+        """
         # ListFields returns only the fields that are set, in field number order.
         for part, value in freight.ListFields():
             self._parts[part.name](value)
@@ -127,7 +139,11 @@ class InboundDispatcher:
         return bool(upstream) and thread.accepts(Arrival.LOCAL, upstream)
 
     def _upstream_of(self, parcel: pb.Parcel, member: Thread) -> Upstream:
-        """Return the upstream of a job or a probe within a finishing process. It is empty for all other parcels."""
+        """Return the endpoints of this process whose handlers led to a load-balanced message being sent.
+
+        This is used to break message loops during a shutdown. The result is empty unless this process is shutting down
+        and the message's sender belongs to it.
+        """
         if member.state is not FINISHING or not (parcel.group or parcel.flags & MULTICAST):
             return NO_UPSTREAM
         sender = self._process.local(parcel.sender)
@@ -163,7 +179,12 @@ class InboundDispatcher:
             self._process.outgoing.signal(thread.address, parcel.sender, pb.SIGNAL_KIND_XOFF)
 
     def _take_copy(self, copy: pb.Parcel, messages: list[Message], thread: Thread) -> None:
-        """Take what an earlier thread has not settled. If it may have got them, mark the messages, or refuse jobs."""
+        """Deliver a retransmitted batch, skipping the messages that its sender lists as already acknowledged.
+
+        If the endpoint serves a named `Subscribe` stream, an earlier stream with that name may have received the
+        original batch. In that case, messages addressed to the endpoint are marked as redelivered, and load-balanced
+        messages are refused.
+        """
         settled = set(copy.settled)
         messages = [message for message in messages if message.sequence not in settled]
         if not messages:
@@ -184,7 +205,7 @@ class InboundDispatcher:
         return self._sequences.may_have_reached_predecessor(copy)
 
     def _declines(self, parcel: pb.Parcel, thread: Thread) -> bool:
-        """Return whether a member leaves a message to another, and if so, tell its sender."""
+        """Return whether a busy group member declines a load-balanced message, and if so, tell its sender."""
         if not (thread.load and thread.settlements.member.declines(parcel)):
             return False
         receipt = receipt_for(parcel, pb.OUTCOME_SHUTDOWN, Failure(BUSY, ""))
@@ -193,7 +214,10 @@ class InboundDispatcher:
         return True
 
     def _probe(self, probe: pb.Parcel) -> None:
-        """Tell a sender whose receipts are overdue what it has to retransmit or give up."""
+        """Answer a sender's query about messages for which it is still awaiting an acknowledgement or reply.
+
+        The answer tells the sender which messages to retransmit, or which to stop waiting for.
+        """
         thread = self._process.local(probe.recipient)
         if thread is None:
             self._refuse(probe, pb.OUTCOME_NO_RECIPIENT, DROP_NO_RECIPIENT, f"in process {self._process.name}")
@@ -231,7 +255,12 @@ class InboundDispatcher:
         self._refuse(parcel, pb.OUTCOME_NO_RECIPIENT, DROP_UNREADABLE, extra)
 
     def _multicast(self, parcel: pb.Parcel, messages: list[Message]) -> None:
-        """Deliver to every member whose filter matches, without flow control. Answer a probe for each member."""
+        """Deliver a batch of broadcasts to each group member in this process whose filter matches.
+
+        Broadcasts never pause their sender. A batch that the router had buffered for a slow member goes only to that
+        member. A batch without messages may be a search for group members, which is answered once for each matching
+        member that accepts load-balanced messages.
+        """
         process, group = self._process, split(parcel.recipient)[0]
         held_for = parcel.held_for
         if held_for in process.threads:
@@ -293,12 +322,18 @@ class InboundDispatcher:
             thread.gate.wake()
 
     def _late_share(self, messages: list[Message], member: Thread, local_sender: Thread | None) -> list[Message]:
-        """Return the multicasts that a member accepts although it is no longer running."""
+        """Return the broadcasts in `messages` that a group member accepts in its current state.
+
+        A running member accepts all of them. A member that is shutting down accepts only broadcasts from its own
+        process that it did not cause itself.
+        """
         if member.accepts(Arrival.BROADCAST):
             return messages
         if local_sender is None:
             return []
-        share = [each for each in messages if member.admit_local(each, local_sender.upstream_of_multicast(each))]
+        share = [
+            message for message in messages if member.admit_local(message, local_sender.upstream_of_multicast(message))
+        ]
         if refused := len(messages) - len(share):
             self._process.outgoing.count(DROP_SHUTDOWN, refused)
         return share
@@ -325,7 +360,10 @@ class InboundDispatcher:
             thread.raise_alarm(ALARM_GROUP_OVERFLOW, comment, auto_off=True)
 
     def clear_overflows(self) -> None:
-        """Clear the alarms of threads that have caught up with their groups or have ended."""
+        """Clear the "missed broadcasts" alarm of each Router thread whose queue is empty again.
+
+        A thread raises that alarm when its queue is too full for a broadcast.
+        """
         for thread in [thread for thread in self._overflowing if not len(thread.queue)]:
             self._overflowing.discard(thread)
             thread.clear_alarm(ALARM_GROUP_OVERFLOW)
@@ -404,9 +442,10 @@ class InboundDispatcher:
         thread.gate.received(outbox)
 
     def _obituary(self, obituary: pb.Obituary) -> None:
-        """Stop waiting for crashed threads, and give up the unacknowledged messages to them.
+        """Handle a crash notice: stop waiting for the crashed named threads, and fail the messages to them.
 
-        Their sequence numbers are retained: a process that was only disconnected comes back and retransmits.
+        The sequence numbers received from them are kept, because a process that was only disconnected comes back and
+        retransmits.
         """
         names = frozenset(obituary.threads)
         failure = Failure(DROP_NO_RECIPIENT, f"process {obituary.process} has crashed: {obituary.reason}")
@@ -422,5 +461,5 @@ class InboundDispatcher:
             thread.notify(event)
 
     def forget(self, address: str) -> None:
-        """Discard the sequence numbers received for a thread that has ended."""
+        """Forget the sequence numbers of the messages received for a named thread that has ended."""
         self._sequences.forget_recipient(address)

@@ -45,7 +45,7 @@ class OutcomeUnknownError(NoReplyError):
 
 
 def delivery_error(event: Undelivered) -> ThreadError:
-    """Return the exception that corresponds to an event."""
+    """Return the exception for an undelivered message: `DroppedError` or `OutcomeUnknownError`."""
     return DroppedError(event) if isinstance(event, Dropped) else OutcomeUnknownError(event)
 
 

@@ -1,16 +1,26 @@
-"""Flow control of one thread: pauses it while a recipient is full or a send window is exhausted.
+"""Flow control for one Router thread (message endpoint), which pauses while a recipient is full.
 
-A full recipient sends xoff, and later xon. In case that is lost, the sender repeats ntf-xon ("notify with xon").
-During a wait, the thread can get an allowance: it goes on until it has sent that many messages to the full queue.
+The thread also pauses while it has too many unacknowledged messages, that is, while a send window is full. A full
+recipient sends the signal xoff, and sends xon when it has room again. Because xon can be lost, the paused sender
+periodically asks for it with the signal ntf-xon ("notify with xon").
 
-- The recipient has finished no message for the block limit: one message, since it may need a lock of the sender.
-- The recipient cannot tell: the same for the handler alone, which a thread further down the chain may be waiting for.
-  No alarm reports the growth of that queue, so the interval doubles with each message.
-- The wait is part of a cycle: one message for the handler, so a handler that does not add to the queue keeps running.
-- The cycle closes again: a larger allowance each time. Senders outside the cycle pause, or they would refill it.
-- The recipient does not answer for the block limit: the wait ends. A full window stays, because it bounds memory.
+A pause could last forever, so a paused thread sometimes gets an allowance: a number of messages that it may send to the
+full recipient anyway. The rules are:
 
-While a caller drains `until_room`, only a cycle gives an allowance, and no wait ends for lack of an answer.
+- If the recipient has not finished any message for `block_limit` seconds, the sender may send one message. The
+  recipient may be waiting for a lock that the paused sender holds.
+- If the recipient cannot say whether it has stalled, only the sender's handler may send one message, because a thread
+  further down the chain may be waiting for that handler. No alarm reports the growing queue in this case, so the
+  interval between these messages doubles each time.
+- If several threads wait for each other in a cycle, the handler may send one message. A handler that sends nothing to
+  the full queue does not use up this allowance, and so keeps running.
+- Each time that the same deadlock recurs, the allowance grows. Senders outside the cycle are paused meanwhile, because
+  they would refill the queues.
+- If the recipient does not answer for `block_limit` seconds, the sender resumes. A full send window still pauses it,
+  because the window limits memory use.
+
+While a call of `drain(until_room=True)` is waiting, only a deadlock gives an allowance, and the sender does not resume
+because a recipient fails to answer.
 """
 
 import asyncio
@@ -26,55 +36,81 @@ from forebay.runtime import Clock
 from forebay.util.library_log import LibraryLogger
 
 ROUTER = ""
-"""Stands for the router among the senders that wait for a thread's xon."""
+"""A placeholder address that represents the router in a full endpoint's list of paused senders.
+
+It is listed while the router buffers broadcasts for the endpoint, so that the router is told when there is room again.
+"""
 PROBES_PER_BLOCK_LIMIT = 4
-"""Minimum number of chances that a working recipient gets to answer."""
+"""A paused sender checks at least this many times per `block_limit` that its recipient is alive."""
 PROMPT_PROBE_SECONDS = 0.005
-"""The shortest delay between probes. A known cycle stands still until one returns."""
+"""The shortest delay between deadlock probes. Threads that wait for each other stand still until a probe returns."""
 STEP_FACTOR = 4
-"""Each allowance in a cycle is this multiple of the last, up to this fraction of a queue."""
+"""The factor by which a sender's deadlock allowance grows each time that the deadlock recurs.
+
+The allowance is the number of messages that the sender may send to a full recipient in order to break a deadlock. It is
+capped at a quarter of the limit or of the length of the sender's own queue, whichever is larger.
+"""
 RECOVERY_INTERVALS = 2
-"""Block limits without a stall after which an alarm ends. With fewer, each message of a slow handler would renew it."""
+"""How long a stalled recipient must keep making progress before the alarm about it is cleared.
+
+The value is a multiple of the `block_limit` timeout. With a shorter time, a slow handler would clear the alarm and
+raise it again with every message. The alarm is cleared sooner if the recipient stops pausing the sender.
+"""
 
 log = LibraryLogger(__name__)
 
 
 class SendWindow(Protocol):
-    """The messages to one recipient that the sender still holds: an outbox, or the backlog of a balancer."""
+    """A bounded buffer of a sender's unfinished messages to one recipient or one load-balanced group."""
 
     recipient: str
     nbytes: int
     full: bool
     awaits_handler: bool
-    """Whether the window reopens only when messages are handled."""
+    """Whether a message occupies the window until the recipient has handled it, and not just received it."""
 
     def threads(self) -> list[str]:
-        """Return the addresses of the threads whose receipts reopen the window."""
+        """Return the addresses of the endpoints whose acknowledgements would free space in this window."""
 
 
 @dataclass(slots=True)
 class Wait:
-    """One cause of a pause. Times are monotonic seconds."""
+    """One reason why a named thread may not send: a full recipient or a full send window.
+
+    Times are monotonic seconds.
+    """
 
     cause: str | SendWindow
-    """The recipient that has sent xoff, or a full send window."""
+    """The recipient that has asked the thread to pause (xoff), or the send window that is full."""
     overdue_at: float
     allowed_at: float
-    """When the wait began, or a stall last gave an allowance."""
+    """The time at which the sender was last allowed to send a message despite a stalled recipient.
+
+    Until that first happens, it is the time at which the pause began.
+    """
     interval: float
-    """The time from then until a stall gives another one."""
+    """Seconds from `allowed_at` until the thread may again send a message to a stalled recipient."""
     allowance: int = 0
-    """Messages that the handler may still send to the recipient."""
+    """Number of messages that the paused sender's handler may still send, although the recipient is full."""
     stops_producers: bool = True
     may_be_stalled: bool = False
     step: int = 0
-    """The last allowance that a cycle has given."""
+    """The size of the last `allowance` that was granted to break a deadlock, in messages.
+
+    An allowance lets a paused sender send to a full recipient.
+    """
     round: int = 0
-    """The last round of probes that was sent before that."""
+    """The value of `FlowGate.round` when the sender was last allowed to send to break a deadlock.
+
+    Deadlock probes from that round or earlier are outdated and are ignored.
+    """
 
 
 class FlowGate:
-    """Tracks what a thread is waiting for, and wakes its handler loop and producers, which call `drain` outside it."""
+    """Pauses a named thread (message endpoint) while its recipients are full, and resumes it afterwards.
+
+    Resuming wakes its handler and the callers of `drain`.
+    """
 
     def __init__(
         self,
@@ -87,22 +123,36 @@ class FlowGate:
         on_overdue: Callable[[str], None],
         on_stalled: Callable[[Collection[str]], None],
     ) -> None:
-        """`on_stalled` is called regularly with the stalled recipients, and once more when there are none."""
+        """Create the flow control state of a Router thread, which is not paused at first.
+
+        `on_stalled` is called regularly with the addresses of the full recipients that make no progress. It is called
+        once more, with no addresses, when the last stall ends.
+        """
         self.paused = False
-        """Whether the thread has a wait."""
+        """Whether the thread is waiting for any recipient or send window."""
         self.held = False
-        """Whether the thread must pause before it handles more messages."""
+        """Whether flow control currently keeps this Router thread's handler from handling further messages."""
         self.released_at = 0.0
-        """When the thread last stopped being held."""
+        """The monotonic time at which the endpoint's handler last resumed after a flow control pause."""
         self.waits: dict[str | SendWindow, Wait] = {}
         self.round = 0
-        """The number of times that the thread has sent probes."""
+        """The number of times that the thread has sent deadlock probes to the recipients that it waits for."""
         self.waiters: dict[str, None] = {}
-        """Senders that are waiting for this thread's xon, in order."""
+        """The addresses of the senders that this Router thread has paused because its queue is full.
+
+        They are in the order in which they were paused.
+        """
         self.cycle_senders: set[str] = set()
-        """The threads that wait for this one in a cycle. Empty unless this one has to add to a full queue."""
+        """The addresses of the senders that wait for this named thread as part of a deadlock.
+
+        The set is empty unless this thread must send to a full queue to break that deadlock.
+        """
         self.awaiting_fill = 0.0
-        """The fullest queue whose handler has awaited this thread since its last allowance in a cycle."""
+        """The highest queue fill level among endpoints whose handlers have been waiting for this endpoint.
+
+        Deadlock detection lets the endpoint with the fullest queue proceed, and treats this endpoint as at least this
+        full. The value is reset whenever this endpoint is allowed to send in order to break a deadlock.
+        """
         self._settings = settings
         self._limits = limits
         self._clock = clock
@@ -112,13 +162,20 @@ class FlowGate:
         self._on_stalled = on_stalled
         self._alarm_at = 0.0
         self._stalled: dict[str, float] = {}
-        """The recipients that the alarm names, each with the time of its last stall."""
+        """The recipients listed in this sender's stalled-recipient alarm.
+
+        Each address maps to the last time at which that recipient was found to be stalled.
+        """
         self._delay = settings.repeat
         self._producers: list[asyncio.Future[bool]] = []
-        """Calls of `drain`. The result is whether the call returns even if another caller has sent since."""
+        """One future for each call of `drain` that is waiting outside of a message handler.
+
+        If a future's result is True, its call returns at once. If it is False, the call first checks again whether it
+        may send, because another caller may have filled the recipient in the meantime.
+        """
         self._handlers: list[asyncio.Future[bool]] = []
         self._room_waiters = 0
-        """Number of the calls of `drain_until_room`."""
+        """Number of tasks that are currently waiting in `drain_until_room`."""
         self._has_named_option = False
         self._sleeping: asyncio.Future[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
@@ -126,15 +183,22 @@ class FlowGate:
 
     @property
     def blockers(self) -> list[str]:
-        """The recipients that have sent xoff and no xon since."""
+        """The recipients that have asked this thread to pause, and have not told it to resume yet."""
         return [cause for cause in self.waits if isinstance(cause, str)]
 
     def holds_back(self, sender: str) -> bool:
-        """Return whether a sender must pause in place of this thread, whose handler runs only to end a cycle."""
+        """Return whether `sender` must stay paused even if this endpoint's queue has room.
+
+        That is the case while this endpoint is working its way out of a deadlock and `sender` is not part of that
+        deadlock. Such a sender would only refill the queue.
+        """
         return bool(self.cycle_senders) and sender != ROUTER and sender not in self.cycle_senders
 
     def pause(self, cause: str | SendWindow) -> None:
-        """Start waiting for a full recipient or window. A repeated call changes nothing."""
+        """Pause this sender, because a recipient's queue or the send buffer for a recipient is full.
+
+        `cause` is that recipient's address or that buffer. A repeated call changes nothing.
+        """
         if cause in self.waits:
             return
         now = self._clock.monotonic()
@@ -147,7 +211,10 @@ class FlowGate:
         self.paused = self.held = True
 
     def resume(self, cause: str | SendWindow) -> None:
-        """Stop waiting for a recipient or window that has capacity again or no longer exists."""
+        """Remove one reason for pausing this sender.
+
+        `cause` is a recipient or a send buffer that has room again or no longer exists.
+        """
         if self.waits.pop(cause, None):
             self._end_stalls({cause} if self.waits else self._stalled)
             if self.cycle_senders and not any(wait.step for wait in self.waits.values()):
@@ -155,7 +222,10 @@ class FlowGate:
             self._update()
 
     def received(self, window: SendWindow) -> None:
-        """Note that a recipient is reachable, and resume if that has reopened its window."""
+        """Record that a recipient has acknowledged messages.
+
+        If the send buffer `window` for it is no longer full, it stops pausing this sender.
+        """
         if self.paused:
             self._heard(window.recipient)
             if not window.full:
@@ -167,7 +237,10 @@ class FlowGate:
         return wait
 
     def answered(self, recipient: str, stalled_seconds: float | None) -> None:
-        """Handle the answer to a probe: the time for which a recipient has finished no message, if it can tell."""
+        """Handle a full recipient's answer to the question whether it is still working.
+
+        `stalled_seconds` is the time for which it has finished no message, if known.
+        """
         now, limit = self._clock.monotonic(), self._settings.block_limit
         is_stalled = stalled_seconds is not None and stalled_seconds >= limit
         if is_stalled and self.paused and now >= self._alarm_at:
@@ -192,7 +265,11 @@ class FlowGate:
                 self._update()
 
     def found_cycle(self, wait: Wait, probe_round: int, sender: str, queued: int) -> None:
-        """Give an allowance for a wait whose probe has returned through `sender`. The thread has `queued` messages."""
+        """Break a detected deadlock by letting this paused endpoint send some messages to its full recipient.
+
+        A deadlock is detected when a probe that this endpoint sent comes back to it. `sender` is the endpoint that
+        passed the probe back. `queued` is the number of messages in this endpoint's own queue.
+        """
         if wait.allowance or probe_round <= wait.round:
             return
         if wait.step:
@@ -206,7 +283,11 @@ class FlowGate:
             self.probe_promptly()
 
     def sent(self, cause: str | SendWindow, nbytes: int) -> None:
-        """Charge a message other than a reply to the wait for its recipient or window, if there is one."""
+        """Record that a paused sender has sent a message to a full recipient or send window (`cause`).
+
+        A handler may be allowed a few such messages, for example to break a deadlock, and this message is deducted from
+        that allowance. Replies are not deducted.
+        """
         if (wait := self.waits.get(cause)) is None:
             return
         wait.stops_producers = True
@@ -249,7 +330,7 @@ class FlowGate:
                 raise
 
     async def drain_until_room(self, thread: Destination) -> None:
-        """Like `drain`, without the allowances for a recipient that has stalled or does not answer."""
+        """Wait until the thread may send again, even if a recipient has stalled or does not answer."""
         for wait in self.waits.values():
             wait.stops_producers = True
             if not wait.step:
@@ -274,13 +355,13 @@ class FlowGate:
         return any(wait.stops_producers for wait in self.waits.values())
 
     def wake(self) -> None:
-        """Wake the handler loop."""
+        """Wake the task that runs this Router thread's handler, if it is sleeping."""
         sleeping = self._sleeping
         if sleeping is not None and not sleeping.done():
             sleeping.set_result(None)
 
     async def sleep(self) -> None:
-        """Wait for `wake`."""
+        """Suspend the endpoint's handler loop until `wake` is called."""
         self._sleeping = asyncio.get_running_loop().create_future()
         try:
             await self._sleeping
@@ -288,11 +369,14 @@ class FlowGate:
             self._sleeping = None
 
     def probe_promptly(self) -> None:
-        """Send the next probes early, because a cycle may be waiting for this thread."""
+        """Send the next deadlock probes without the usual delay.
+
+        This is for when this Router thread may be one of several that wait for each other.
+        """
         self._arm(0)
 
     def _arm(self, delay: float) -> None:
-        """Have the timer fire within a delay."""
+        """Schedule the flow control timer to fire within `delay` seconds, unless it is already due earlier."""
         loop, settings = asyncio.get_running_loop(), self._settings
         delay = min(delay, settings.max_probe_interval, settings.block_limit / PROBES_PER_BLOCK_LIMIT)
         due = loop.time() + max(delay, PROMPT_PROBE_SECONDS)
@@ -303,7 +387,10 @@ class FlowGate:
         self._timer = loop.call_at(due, self._on_timer)
 
     def _on_timer(self) -> None:
-        """Repeat ntf-xon and the probes, and stop waiting for recipients that do not answer."""
+        """Periodically ask each full recipient whether it has room again, and send deadlock probes.
+
+        Stop waiting for a recipient that has not answered in time, unless a call of `drain_until_room` is waiting.
+        """
         self._timer = None
         for blocker in self.blockers:
             if self.waits[blocker].overdue_at <= self._clock.monotonic() and not self._room_waiters:

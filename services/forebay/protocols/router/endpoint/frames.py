@@ -1,4 +1,4 @@
-"""An `Attach` stream over a plain socket: each message is preceded by its size."""
+"""Carries a client's `Attach` stream over a plain socket instead of gRPC, with a size before each message."""
 
 import asyncio
 from collections import deque
@@ -11,16 +11,19 @@ from google.protobuf.message import DecodeError, Message
 M = TypeVar("M", bound=Message)
 
 STATUS = 1 << 31
-"""Marks the size of the `google.rpc.Status` that ends a stream."""
+"""The bit in a frame's size that marks the frame as the `google.rpc.Status` that ends a stream."""
 MAX_UNREAD_BYTES = 256 * 1024
 """Size of the complete, unread messages at which the socket is no longer read."""
 CLOSE_SECONDS = 5.0
-"""Time that the other side has to read the end of a stream."""
+"""Seconds that the other side has to read the remaining data before a closing connection is aborted."""
 _SIZE = Struct(">I")
 
 
 def unix_address(socket_id: bytes) -> str:
-    """Return the address of a router's Unix socket. It is abstract, so it has the same reach as loopback."""
+    """Return the address of a router's Unix socket, in Linux's abstract socket namespace.
+
+    Like a loopback address, it can be reached by the processes in the same network namespace.
+    """
     return f"\0forebay-router-{socket_id.hex()}"
 
 
@@ -29,11 +32,11 @@ class FrameError(ValueError):
 
 
 class FrameSplitter:
-    """Splits a byte stream into frames, copying each byte at most twice. No I/O."""
+    """Splits a byte stream into frames, copying each byte only a few times, however large its frame is. No I/O."""
 
     def __init__(self, limit: int) -> None:
         self.status: bytes | None = None
-        """The final frame, once it has arrived."""
+        """The status frame that ends the stream, or None until it has arrived."""
         self._limit = limit
         self._partial = bytearray()
         self._needed = 0
@@ -64,21 +67,28 @@ class FrameSplitter:
 
 
 class FrameConnection(asyncio.Protocol, Generic[M]):
-    """Reads and writes messages with flow control.
+    """An asyncio protocol that sends and receives length-prefixed messages, with flow control.
 
-    An established stream works through the callbacks `accept` and `pull`, because waking a task for each message would
-    cost as much as routing it.
+    Once the stream is established, received messages are passed to the callback `accept`, and outgoing messages are
+    fetched from the callback `pull`. Callbacks are used because waking an asyncio task for each message would cost as
+    much as routing the message.
     """
 
     transport: asyncio.Transport
 
     def __init__(self, parse: Callable[[bytes], M], limit: int) -> None:
-        """`parse` decodes a received message of up to `limit` bytes."""
+        """Create a connection. `parse` decodes a received message of up to `limit` bytes."""
         self.splitter = FrameSplitter(limit)
         self.accept: Callable[[M], bool] = lambda _: False
-        """Is offered each message that arrives while the reader waits. The reader gets those that it refuses."""
+        """A callback that may handle a received message at once, while the reading task is waiting.
+
+        If it returns False, the message is queued for that task.
+        """
         self.pull: Callable[[], Sequence[Message]] = tuple
-        """Returns the next messages to send, if any. Called after `wake`, while the other side keeps up."""
+        """A callback that returns the next messages to send, if any.
+
+        It is called after `wake`, for as long as the connection can take more.
+        """
         self._parse = parse
         self._loop = asyncio.get_running_loop()
         self._frames: deque[bytes] = deque()
@@ -111,13 +121,19 @@ class FrameConnection(asyncio.Protocol, Generic[M]):
             raise _unreadable(error) from error
 
     def send(self, message: Message) -> None:
-        """Send a message at once. Only the reader learns of a lost connection."""
+        """Write a message to the socket at once.
+
+        A lost connection raises no error here; it is noticed when reading from the connection.
+        """
         if not self.transport.is_closing():
             data = message.SerializeToString()
             self.transport.write(_SIZE.pack(len(data)) + data)
 
     def wake(self) -> None:
-        """Send what `pull` returns in the next iteration of the event loop, so that it is batched."""
+        """Schedule a write of the outgoing messages that the `pull` callback returns.
+
+        It happens in the next iteration of the event loop, so that several messages are sent together.
+        """
         if not self._woken:
             self._woken = True
             self._loop.call_soon(self._flush)
@@ -177,7 +193,10 @@ class FrameConnection(asyncio.Protocol, Generic[M]):
             self.transport.pause_reading()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """End the stream after the messages that have arrived."""
+        """Handle the loss of the socket.
+
+        Messages that have already arrived can still be read before the stream ends.
+        """
         self._lost = True
         if self._abort_timer:
             self._abort_timer.cancel()
@@ -188,7 +207,7 @@ class FrameConnection(asyncio.Protocol, Generic[M]):
         self._blocked = True
 
     def resume_writing(self) -> None:
-        """Pull messages again."""
+        """Resume sending messages, because the socket's write buffer has room again."""
         self._blocked = False
         self.wake()
 

@@ -1,4 +1,4 @@
-"""Wraps a handler so that an exception rejects one message instead of ending the thread."""
+"""Wraps a handler so that an exception rejects one message instead of ending its named thread."""
 
 import asyncio
 from collections.abc import Callable
@@ -32,7 +32,10 @@ class FailureLog:
         self._next_entry = float("-inf")
 
     def record(self, thread: str, message: Message, error: BaseException) -> str:
-        """Record the exception that is being handled, and return the reason for the sender."""
+        """Count and log a handler's exception, and return the rejection reason for the message's sender.
+
+        Call this from the `except` block. Log entries are rate-limited.
+        """
         self._total += 1
         if (now := self._monotonic()) >= self._next_entry:
             self._next_entry = now + LOG_SECONDS
@@ -66,7 +69,11 @@ def rejecting(handler: Handler, failures: FailureLog) -> Handler:
 
 
 def rejecting_blocking(handler: BlockingHandler, failures: FailureLog) -> BlockingHandler:
-    """Work like `rejecting`. The errors of the calls that a blocking handler has queued count as its own."""
+    """Wrap a blocking handler so that an exception rejects the current message instead of propagating.
+
+    Calls such as `send` in a blocking handler are queued and run later. An exception from one of these queued calls
+    also rejects the message.
+    """
 
     def handle(thread: BlockingThread, message: Message) -> None:
         try:

@@ -1,4 +1,7 @@
-"""The loops that run a thread's handler, on the event loop or in an OS thread. Events go before messages."""
+"""Runs the handler of a named thread (a message endpoint), on the event loop or in an OS thread.
+
+Events are handled before messages.
+"""
 
 import asyncio
 import time
@@ -25,17 +28,18 @@ R = TypeVar("R")
 
 
 TURN_SECONDS = 0.005
-"""Time slice for which one thread handles messages before it yields."""
+"""Seconds for which one named thread handles messages before it yields to the event loop."""
 _WRAPPER_REMEDY = "make the outermost function `async def`, or bind arguments with functools.partial"
 
 log = LibraryLogger(__name__)
 
 
 class BlockingThread:
-    """The `Thread` interface for a blocking handler, which runs in an OS thread.
+    """The version of `Thread` for a blocking (non-async) handler, which runs in an OS thread.
 
-    `send`, `multicast`, `reply`, `ack`, `reject` and `stop` are queued, and run on the event loop when the handler
-    returns or calls a method that blocks. Their errors are raised there, and count as errors of the handler.
+    The methods `send`, `multicast`, `reply`, `ack`, `reject` and `stop` only queue their work. The queued calls run on
+    the event loop when the handler returns, or when it calls a method that blocks. An error in a queued call is raised
+    at that point, and is treated as an exception from the handler.
     """
 
     def __init__(self, thread: Thread, loop: asyncio.AbstractEventLoop) -> None:
@@ -190,11 +194,11 @@ class BlockingThread:
         self._calls.append(partial(self._thread.reject, message, reason))
 
     def drop_expired(self, message: Message) -> None:
-        """Queue the disposal of a request that nobody waits for any more. Internal."""
+        """Queue a call that discards a request whose deadline has passed. Internal."""
         self._calls.append(partial(self._thread.drop_expired, message))
 
     def fail(self, message: Message, reason: str) -> None:
-        """Replace the queued calls with the rejection of a message whose handler has failed. Internal."""
+        """Reject `message`, whose handler has failed, and discard the calls the handler had queued. Internal."""
         self._calls.clear()
         self._calls.append(partial(self._thread.fail, message, reason))
 
@@ -228,14 +232,22 @@ OnEvent: TypeAlias = Callable[[Thread, Event], Awaitable[None] | None]
 
 
 class _UnawaitedReplies:
-    """Keeps a thread running when its handler replies to an ordinary message, since any sender can cause that."""
+    """Keeps a Router thread running when its handler replies to a message that is not a request.
+
+    Such a reply raises `NotARequestError`. Any sender can cause that by sending an ordinary message, so the error must
+    not end the thread.
+    """
 
     def __init__(self, thread: Thread) -> None:
         self._thread = thread
         self._has_warned = False
 
     def record(self, message: Message, error: NotARequestError) -> None:
-        """Note that the error has ended the handler of a message, and fail that message if its sender would wait."""
+        """Handle the error that a handler raised by calling `reply` on a message that is not a request.
+
+        A warning is logged the first time. The message being handled is rejected if it awaits a manual acknowledgement
+        or a reply, which would otherwise never come. Any other message counts as handled.
+        """
         thread = self._thread
         if not self._has_warned:
             self._has_warned = True
@@ -250,7 +262,10 @@ class _UnawaitedReplies:
 
 
 async def run(thread: Thread, handler: Handler | None, on_event: OnEvent | None) -> None:
-    """Handle events and messages until the thread stops. Without a handler, messages stay in the queue."""
+    """Pass a Router thread's messages to `handler` and its events to `on_event`, until the thread stops.
+
+    If `handler` is None, the messages stay in the queue.
+    """
     unawaited = _UnawaitedReplies(thread)
     while thread.state < STOPPED:
         if thread.queue.internal:
@@ -279,7 +294,10 @@ async def _handle_events(thread: Thread, on_event: OnEvent | None) -> None:
 
 
 async def handle_last_events(thread: Thread, on_event: OnEvent) -> None:
-    """Report what has failed while the process was ending. Only the first exception is logged, and none is raised."""
+    """Pass a named thread's remaining events to `on_event` after the thread has ended.
+
+    Only the first exception from `on_event` is logged, and none is raised.
+    """
     has_failed = False
     while (event := thread.queue.take_internal()) is not None:
         try:
@@ -321,14 +339,14 @@ async def _take_turn(thread: Thread, handler: Handler, unawaited: _UnawaitedRepl
 
 
 async def finish_call(result: object, message: Message) -> None:
-    """Run the coroutine that an async wrapper has returned. Raises `TypeError` for a generator."""
+    """Await a handler's result if it is a coroutine. Raises `TypeError` if the result is a generator."""
     if isinstance(result, Coroutine):
         result = await awaited(result)
     refuse_generator(result, message)
 
 
 async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEvent | None, pool: Executor) -> None:
-    """Work like `run`, but call the handler in the OS thread of `pool`, which it shuts down at the end."""
+    """Handle events and messages with a blocking handler in the OS thread of `pool`, and then shut `pool` down."""
     loop = asyncio.get_running_loop()
     facade = BlockingThread(thread, loop)
     try:
@@ -348,7 +366,11 @@ async def run_blocking(thread: Thread, handler: BlockingHandler, on_event: OnEve
 
 
 def call_blocking(handler: BlockingHandler, thread: BlockingThread, message: Message) -> None:
-    """Call a plain handler. A coroutine that it returns cannot run, because a `BlockingThread` would block the loop."""
+    """Call a blocking (non-async) handler, and raise an error if it returns an awaitable or a generator.
+
+    A returned coroutine cannot simply be run on the event loop. It would use the `BlockingThread` that the handler was
+    given, whose methods would block that loop.
+    """
     if (result := handler(thread, message)) is not None:
         refuse_awaitable("the plain handler", result, _WRAPPER_REMEDY)
         refuse_generator(result, message)

@@ -1,4 +1,4 @@
-"""`BaseProcess`: hosts threads, registers them with a router and supervises their handlers."""
+"""`BaseProcess`: registers named threads (message endpoints) with a router and runs their handlers."""
 
 import asyncio
 import secrets
@@ -49,7 +49,11 @@ _UNHANDLED = Failure(DROP_SHUTDOWN, "the thread ended before it handled this mes
 _INTERRUPTED = Failure(OUTCOME_UNKNOWN, "the thread ended while it was handling this message")
 _REFUSED = Failure(DROP_SHUTDOWN, "the router no longer accepts the sending thread")
 _NO_THREAD = ""
-"""A name that routers of all releases refuse without any effect. The answer follows what they have queued before."""
+"""An invalid endpoint name that a process registers on purpose, to synchronize with its router.
+
+Routers of all releases refuse this name without any other effect. The refusal arrives after everything that the router
+had already queued for the process, so it shows that all of that has been received.
+"""
 _REJECT_REMEDY = 'to fail only the message and keep serving, start the thread with on_error="reject"'
 
 log = LibraryLogger(__name__)
@@ -65,50 +69,70 @@ class Transport(Protocol):
         """Stay attached until the process leaves. Raises `ServiceError` if no router accepts it."""
 
     def leave(self) -> None:
-        """Send what is queued, announce a clean shutdown, and let `run` return."""
+        """Disconnect from the router cleanly.
+
+        This sends the queued requests, tells the router that the process is leaving, and makes `run` return.
+        """
 
     async def close(self) -> None:
         """Release all resources."""
 
 
 class BaseProcess:
-    """Hosts threads. A subclass provides the transport to the router."""
+    """A client process that hosts named threads (message endpoints).
+
+    A subclass provides the transport to the router.
+    """
 
     _stream: Transport
 
     def __init__(self, name: str, settings: ProcessSettings, clock: Clock) -> None:
-        """Raises `BadNameError` if the name is invalid."""
+        """Create a process that is not attached yet. Raises `BadNameError` if the name is invalid."""
         check_name("process", name)
         self.name = name
         self.incarnation = secrets.randbits(63)
         self.domain = DEFAULT_DOMAIN
-        """The domain of the process's threads, as reported by the router."""
+        """The name of the Router domain that this process is in, as the router reported it.
+
+        A domain is a set of routers that share one namespace of addresses.
+        """
         self.settings = settings
         self.clock = clock
         self.now = clock.monotonic()
-        """Monotonic time at the last tick."""
+        """A cached reading of the monotonic clock, which the process's periodic timer updates."""
         self.threads: dict[str, Thread] = {}
         """Threads by name, including those that are ending."""
         self.epoch = 0
-        """Incremented on every change of `threads`."""
+        """A counter that increases whenever `threads` changes.
+
+        Senders use it to notice that a cached lookup of a local recipient is outdated.
+        """
         self.filters = GroupFilters()
         self.outgoing = RequestBuffer(settings.request_bytes)
         self.outboxes = OutboxRegistry(self.outgoing, settings.outbox)
-        """The unacknowledged messages of all threads."""
+        """The send buffers of all endpoints of this process, which hold the messages not yet acknowledged."""
         self.incoming = InboundDispatcher(self)
         self._registrations = PendingRegistrations(name, self.outgoing)
         self._tasks: set[asyncio.Task[None]] = set()
         self._supervisor = ThreadSupervisor(self)
         self._refused: set[Thread] = set()
-        """Threads whose names the router has refused after they began, and that may still hold or send messages."""
+        """The endpoints that were already running when a router refused to register their names.
+
+        No acknowledgement can reach them, so their unacknowledged messages, and any that they still send, must be
+        failed.
+        """
         self._unknown = 0
-        """Messages with an unknown outcome that have not been logged yet."""
+        """Number of sent messages that may or may not have been handled, counted since the last warning about them."""
         self._unheard = UnheardFailures()
         self._failed_at_end = 0
         """Sent messages that have failed since the process began to end."""
         self._has_joined_group = False
         self._is_removed = False
-        """Whether the router has answered `_NO_THREAD`, and so has removed the threads that ended before."""
+        """Whether the router has confirmed, during shutdown, that it unregistered this process's endpoints.
+
+        The process requests this confirmation by registering the invalid name `_NO_THREAD`. The router answers in
+        order, so its refusal shows that it has handled the earlier requests to unregister.
+        """
         self._running: asyncio.Task[None]
 
     async def __aenter__(self) -> Self:
@@ -145,7 +169,7 @@ class BaseProcess:
             await hand_over(self._supervisor.report_last_events())
 
     async def _attach(self) -> None:
-        """Stay attached, and end all threads if no router accepts the process any more."""
+        """Keep this process connected to a router. If no router accepts it any more, end all of its Router threads."""
         try:
             await self._stream.run()
         except ServiceError as error:
@@ -153,7 +177,7 @@ class BaseProcess:
             raise
 
     def handler_pool(self, name: str) -> Executor:
-        """Return the executor for the plain handler of a thread. Internal."""
+        """Create the executor in which a named thread's blocking (non-async) handler runs. Internal."""
         return ThreadPoolExecutor(1, thread_name_prefix=name)
 
     def spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
@@ -164,7 +188,11 @@ class BaseProcess:
         return task
 
     async def _end(self) -> None:
-        """End all threads, and leave. A handler that starts late uses up the time for receipts."""
+        """Stop all endpoints, wait for their sent messages to be acknowledged, and then disconnect.
+
+        The first two steps each have `shutdown_timeout` seconds. If stopping the handlers takes longer, the wait for
+        acknowledgements is shortened by the excess.
+        """
         timeout = self.settings.shutdown_timeout
         deadline = self.clock.monotonic() + 2 * timeout
         await self._supervisor.stop(timeout)
@@ -182,7 +210,11 @@ class BaseProcess:
             await self._refuse_last_jobs()
 
     async def _refuse_last_jobs(self) -> None:
-        """Stay until the router has removed the threads. An unanswered job could not go to another member."""
+        """At shutdown, stay connected until the router has unregistered all endpoints of this process.
+
+        Load-balanced messages can still arrive until then. Staying connected lets the process refuse them, so that
+        their senders can choose another group member.
+        """
         await until(lambda: not self.threads)
         self._is_removed = False
         self.outgoing.birth(_NO_THREAD, 0)
@@ -198,7 +230,7 @@ class BaseProcess:
         return tasks
 
     async def _release(self, tasks: list[asyncio.Task[None]]) -> None:
-        """Wait for the cancelled tasks and for those that they start, and give up what is left."""
+        """Finish the shutdown: await the cancelled tasks, fail unacknowledged messages and close the stream."""
         while True:
             await asyncio.gather(*tasks, return_exceptions=True)
             # Since Python 3.12, `gather` does not yield for finished tasks, so their callbacks may not have run.
@@ -290,7 +322,10 @@ class BaseProcess:
         return thread
 
     def _withdraw(self, thread: Thread) -> None:
-        """Undo the registration of a thread that will never run. Messages may already have reached it."""
+        """Unregister an endpoint whose handler will never start.
+
+        Messages that have already reached its queue, except broadcasts, are reported to their senders as not handled.
+        """
         thread.stop()
         self._supervisor.release(thread, thread.queue.clear(), None)
         self.remove(thread)
@@ -330,12 +365,17 @@ class BaseProcess:
             self.incoming.gaps.forget(group)
 
     async def flush(self) -> None:
-        """Wait until every message sent by this process has a receipt."""
+        """Wait until every message that this process has sent has been acknowledged or has failed.
+
+        A message that is never acknowledged, such as a plain multicast, counts as soon as it has been transmitted.
+        """
         while not self.outboxes.empty:
             await self.clock.sleep(RECEIPT_POLL_SECONDS)
 
     async def flushed(self, thread: Sender) -> None:
-        """Wait until every message sent by one thread has a receipt.
+        """Wait until every message sent by one thread has been acknowledged or has failed.
+
+        A message that is never acknowledged, such as a plain multicast, counts as soon as it has been transmitted.
 
         Args:
             thread: A thread of this process.
@@ -344,7 +384,10 @@ class BaseProcess:
             await self.clock.sleep(RECEIPT_POLL_SECONDS)
 
     async def synchronize(self, thread: Thread) -> None:
-        """Wait until the router has answered what a thread has sent, even messages without receipts. Internal."""
+        """Wait until the router has processed everything that `thread` has sent so far.
+
+        Unlike `flushed`, this also covers messages that are never acknowledged. Internal.
+        """
         await self.flushed(thread)
         # Registering a thread again changes nothing, and is answered in order.
         try:
@@ -357,7 +400,11 @@ class BaseProcess:
     # Called by the stream and by threads.
 
     def welcome(self, welcome: pb.Welcome) -> None:
-        """Register all threads and groups with a new router, and retransmit. Internal."""
+        """Handle the `Welcome` message that a router sends on a new connection.
+
+        This registers all Router threads and group memberships again, and retransmits the unacknowledged
+        messages. Internal.
+        """
         self.domain = welcome.domain
         self.outgoing.restart()
         self.incoming.reconnected(router_holds=welcome.holds_broadcasts)
@@ -395,7 +442,7 @@ class BaseProcess:
             self._refused.add(thread)
 
     def send_xon(self, thread: Mailbox, sender: str) -> None:
-        """Notify a waiting sender that a thread has capacity again. Internal."""
+        """Tell a paused sender that a named thread's queue has room again, so that it may resume. Internal."""
         if sender == ROUTER:
             self.incoming.broadcasts.release(thread)
         elif local := self.local(sender):
@@ -404,7 +451,7 @@ class BaseProcess:
             self.outgoing.signal(thread.address, sender, pb.SIGNAL_KIND_XON)
 
     def request_xon(self, thread: Mailbox, blocker: str) -> None:
-        """Ask a recipient that a thread is waiting for to send xon when it has capacity. Internal."""
+        """Ask the full recipient `blocker` to tell a paused named thread when it has room again. Internal."""
         local = self.local(blocker)
         if local is None:
             if self._stream.attached.is_set():
@@ -415,11 +462,18 @@ class BaseProcess:
             local.gate.waiters[thread.address] = None
 
     def send_probes(self, thread: Mailbox) -> None:
-        """Ask the threads that a paused thread is waiting for whether they are working. Internal."""
+        """Send deadlock probes from a paused endpoint to the recipients that it is waiting for.
+
+        The probes show whether those recipients are still working, or are waiting for this endpoint in turn. Internal.
+        """
         self.incoming.wait_probes.start(thread)
 
     def send_signal(self, signal: pb.Signal) -> None:
-        """Send a signal that its sender repeats to a thread of this or another process. Internal."""
+        """Send a flow control signal, such as pause or resume, to an endpoint in this or another process.
+
+        A signal for another process is discarded while there is no connection to a router. The endpoint that sent the
+        signal repeats it if necessary. Internal.
+        """
         if self.local(signal.recipient):
             asyncio.get_running_loop().call_soon(self.incoming.signal, signal)
         elif self._stream.attached.is_set():
@@ -429,13 +483,17 @@ class BaseProcess:
     ask_xon = request_xon
 
     def count_unknown(self, messages: int) -> None:
-        """Record messages whose outcome is unknown. Internal."""
+        """Count sent messages that may or may not have been handled, for the log and the router's metrics. Internal."""
         if messages:
             self._unknown += messages
             self.outgoing.count(OUTCOME_UNKNOWN, messages)
 
     def note_failure(self, event: Undelivered, *, is_heard: bool) -> None:
-        """Record the failure of a message that no caller awaits. Internal."""
+        """Count a failed message for the log, when no caller is waiting for its outcome.
+
+        `is_heard` is whether an `on_event` callback receives the failure. If so, it is counted only during shutdown.
+        Internal.
+        """
         if self._supervisor.is_ending:
             self._failed_at_end += 1
         elif not is_heard:
@@ -447,7 +505,10 @@ class BaseProcess:
             self._unknown = 0
 
     def _abandon_refused(self) -> None:
-        """Give up the messages of threads that no router accepts any more, because no receipt can reach them."""
+        """Fail the unacknowledged messages of the endpoints that can no longer register with a router.
+
+        A router has refused either their names or the whole process, so no acknowledgement can reach these endpoints.
+        """
         if self._running.done():
             self.outboxes.abandon(_REFUSED)
         elif self._refused:
@@ -479,7 +540,7 @@ class BaseProcess:
 
 
 class PendingRegistrations:
-    """Threads that await the router's answer, by name and incarnation. A reconnect registers them again."""
+    """The threads whose registration the router has not answered yet. A reconnect registers them again."""
 
     def __init__(self, process: str, outgoing: RequestBuffer) -> None:
         self._process = process
@@ -507,12 +568,15 @@ class PendingRegistrations:
                 answered.exception()  # A cancelled caller has not retrieved it.
 
     def is_pending(self, thread: Thread) -> bool:
-        """Return whether a thread still awaits its own answer."""
+        """Return whether the router has yet to answer this thread's registration."""
         answered = self._waiting.get((thread.name, thread.incarnation))
         return answered is not None and not answered.done()
 
     def answered(self, registration: pb.Registration) -> bool:
-        """Complete a registration, and return whether it was pending."""
+        """Pass the router's answer to the task that is waiting for an endpoint's registration.
+
+        Return False if no task is waiting for it.
+        """
         answered = self._waiting.get((registration.name, registration.incarnation))
         if answered is None or answered.done():
             return False
@@ -524,13 +588,17 @@ class PendingRegistrations:
 
 
 class ThreadSupervisor:
-    """Runs the handler task of each thread, and cleans up when it ends."""
+    """Runs the handler task of each named thread (message endpoint), and cleans up when it ends."""
 
     def __init__(self, process: BaseProcess) -> None:
         self.is_ending = False
-        """Whether the process's block has been left."""
+        """Whether the program has left the process's `async with` block."""
         self.unhandled = 0
-        """Received messages that have been given up since, and whose senders do not wait for a confirmation."""
+        """Number of received messages that were discarded unhandled when their Router threads stopped.
+
+        Only messages whose senders wait for no confirmation are counted, and only during the process's shutdown. Those
+        senders may never learn of the loss.
+        """
         self._listeners: dict[Thread, OnEvent] = {}
         self._process = process
         self._tasks: dict[Thread, asyncio.Task[None]] = {}
@@ -539,7 +607,7 @@ class ThreadSupervisor:
     def begin(
         self, thread: Thread, handler: Handler | BlockingHandler | None, on_event: OnEvent | None, on_error: OnError
     ) -> None:
-        """Start a thread's task."""
+        """Start the asyncio task that passes a Router thread's messages and events to its handlers."""
         thread.has_handler = handler is not None
         if on_event is not None:
             thread.has_listener = True
@@ -549,7 +617,7 @@ class ThreadSupervisor:
         self._tasks[thread] = self._process.spawn(self._run(thread, handler, on_event, on_error))
 
     async def stop(self, grace: float) -> None:
-        """Let the threads work through their queues for `grace` seconds, and then stop them all at once."""
+        """Let the threads work through their queues for up to `grace` seconds, and then stop them all at once."""
         began = self._process.clock.monotonic()
         for thread in self._tasks:
             self.unhandled += thread.finish()
@@ -562,14 +630,21 @@ class ThreadSupervisor:
         return not any(thread.has_work() for thread in self._tasks)
 
     async def _await_end(self, thread: Thread, task: asyncio.Task[None], began: float, grace: float) -> None:
-        """Cancel a stopped thread's handler once it has run for `grace` seconds of the shutdown."""
+        """At shutdown, wait for an endpoint's handler to finish, and cancel it if it takes too long.
+
+        The handler may run for `grace` seconds, counted from `began` or from the start of its current time slice,
+        whichever is later.
+        """
         used = self._process.clock.monotonic() - max(began, thread.turn.started) if thread.turn else 0.0
         await asyncio.wait([task], timeout=max(0.0, grace - used))
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)
 
     async def report_last_events(self) -> None:
-        """Give `on_event` what its thread could no longer handle, because the process was ending."""
+        """At the end of shutdown, pass each endpoint's remaining events to its `on_event` callback.
+
+        These events arrived after the endpoint had stopped handling events.
+        """
         for thread, on_event in self._listeners.items():
             await handle_last_events(thread, on_event)
 
@@ -606,7 +681,7 @@ class ThreadSupervisor:
             self._ended(thread, error or self._failure)
 
     def _ended(self, thread: Thread, error: Exception | None) -> None:
-        """Release the thread's waiting senders, and report its unhandled messages as dropped."""
+        """Clean up after a named thread's handler has ended, and report its unhandled messages as dropped."""
         del self._tasks[thread]
         thread.stop()
         queued = thread.queue.clear()
@@ -619,7 +694,11 @@ class ThreadSupervisor:
         self._process.spawn(self._unregister(thread))
 
     def release(self, thread: Thread, queued: Iterable[Message], error: Exception | None) -> None:
-        """Close a stopped thread, and tell the senders of the messages that it has not handled."""
+        """Close a stopped endpoint, and report the messages that it did not finish to their senders.
+
+        Broadcasts are not reported. A message whose handler was interrupted is reported only if it is a request or is
+        still unacknowledged.
+        """
         for message in queued:
             thread.report_failure(message, _UNHANDLED)
         if thread.interrupted and thread.interrupted.head.flags & REQUEST:
@@ -640,7 +719,10 @@ class ThreadSupervisor:
                     self._process.note_failure(event, is_heard=False)
 
     async def _unregister(self, thread: Thread) -> None:
-        """Free the thread's name once all its messages have receipts."""
+        """Unregister an ended Router thread, so that its name can be used again.
+
+        This first waits for the outcome of all messages that the thread has sent.
+        """
         await self._process.flushed(thread)
         self._process.remove(thread)
         self._process.outgoing.death(thread.name)

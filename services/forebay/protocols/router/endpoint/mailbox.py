@@ -1,4 +1,4 @@
-"""`Mailbox`: the part of a thread that receives. It has the thread's state, queue and events."""
+"""`Mailbox`: the receiving half of a named thread (message endpoint), with its queue and events."""
 
 import asyncio
 from abc import ABC, abstractmethod
@@ -70,32 +70,45 @@ class MailboxHost(Protocol):
         """Record messages whose outcome is unknown."""
 
     def note_failure(self, event: Undelivered, *, is_heard: bool) -> None:
-        """Record the failure of a message that no caller awaits. `is_heard` is whether an `on_event` gets it."""
+        """Record that a sent message has failed while no caller was waiting for its outcome.
+
+        `is_heard` is whether the sender has an `on_event` callback that will be told.
+        """
 
     def local(self, address: str) -> "Mailbox | None":
         """Return the thread of this process that has the address, if any."""
 
     def send_xon(self, thread: "Mailbox", sender: str) -> None:
-        """Send xon to a waiting sender."""
+        """Tell a paused sender that the thread has room again (xon)."""
 
     def request_xon(self, thread: "Mailbox", blocker: str) -> None:
-        """Send ntf-xon to a recipient that the thread is waiting for."""
+        """Ask a full recipient to tell the thread when it has room again (ntf-xon)."""
 
     def send_probes(self, thread: "Mailbox") -> None:
-        """Ask the threads that a paused thread is waiting for whether they are working."""
+        """Send deadlock probes for a Router thread that is paused because its recipients are full.
+
+        Each probe asks one of those recipients whether it is still handling messages.
+        """
 
 
 class Mailbox(ABC):
-    """Admits messages, queues them for the handler, and reports those that fail. `thread_state` has the rules."""
+    """The receiving half of a named thread (message endpoint).
+
+    It admits messages, queues them for the handler, and reports failures.
+    """
 
     def __init__(
         self, process: MailboxHost, name: str, incarnation: int, limits: QueueLimits, *, manual_ack: bool = False
     ) -> None:
-        """`incarnation` is a multiple of `MAX_INCARNATIONS`."""
+        """Create the receiving half of an endpoint.
+
+        `incarnation` is a number that distinguishes this endpoint from others that have had the same name. It must be a
+        multiple of `MAX_INCARNATIONS`.
+        """
         self.name = name
         self.incarnation = incarnation
         self.address = f"{name}@{process.domain}"
-        """`name@domain`."""
+        """The thread's full address, `name@domain`."""
         self.queue: ThreadQueue[Event, Message] = ThreadQueue(limits)
         """Events and messages that have not been handled yet."""
         self.gate = FlowGate(
@@ -110,27 +123,39 @@ class Mailbox(ABC):
         """Flow control state."""
         member = MemberLoad(process.settings.prefetch, process.clock.monotonic)
         self.settlements = Settlements(process.outgoing, member, manual=manual_ack)
-        """Messages whose senders wait until they are handled."""
+        """The received messages that this endpoint must still acknowledge or reject."""
         self.state = RUNNING
-        """Only `advance` and the setter of `draining` change it. Internal."""
+        """The endpoint's lifecycle state, from `RUNNING` to `ENDED`.
+
+        Only the method `advance` and the setter of `draining` change it. Internal.
+        """
         self.has_listener = False
-        """Whether queued events will reach an `on_event`. Internal."""
+        """Whether this Router thread has an `on_event` callback that will receive its queued events. Internal."""
         self.has_handler = False
         """Whether the thread takes messages from its queue."""
         self.discards_unawaited_replies = False
-        """Whether `reply` ignores a message that is not a request, instead of raising an error."""
+        """Whether `Thread.reply` does nothing when it is given a message that is not a request.
+
+        If False, it raises an error.
+        """
         self.turn: Turn | None = None
-        """Set while a handler runs."""
+        """The current time slice of the thread's handler; None while no handler runs."""
         self.interrupted: Message | None = None
         """The message whose handler raised an exception or was cancelled."""
         self._end_signal = EndSignal()
         self._end_signal.future()  # Another OS thread could not create it.
         self._process = process
         self._upstreams: dict[Message, Upstream] = {}
-        """For the queued messages that it has accepted while finishing."""
+        """For each message accepted during shutdown, the endpoints of this process whose handlers led to it.
+
+        An endpoint refuses a message that it has caused itself, so that a message loop cannot prolong the shutdown.
+        """
         self._requests = PendingRequests()
         self._taken_earlier: frozenset[Message] = frozenset()
-        """The unsettled messages of other processes that the handler had taken when the thread began to finish."""
+        """The messages that the handler had received, but not yet acknowledged, when the shutdown began.
+
+        Only messages from other processes are included.
+        """
 
     def __repr__(self) -> str:
         return f"<Thread {self.address}>"
@@ -144,7 +169,10 @@ class Mailbox(ABC):
 
     @property
     def ending(self) -> bool:
-        """Whether the thread has stopped accepting messages."""
+        """Whether this Router thread is shutting down or has ended.
+
+        It then refuses new messages from other processes, except replies.
+        """
         return self.state >= FINISHING
 
     @ending.setter
@@ -154,7 +182,10 @@ class Mailbox(ABC):
 
     @property
     def draining(self) -> bool:
-        """Whether the thread refuses new messages from other processes, but still handles those that it has."""
+        """Whether the thread refuses new messages from other processes, but still handles those that it has.
+
+        It still accepts replies and broadcasts. In the state `LEAVING`, it also accepts messages addressed to its name.
+        """
         return DRAINING <= self.state < FINISHING
 
     @draining.setter
@@ -167,25 +198,38 @@ class Mailbox(ABC):
 
     @property
     def stopped(self) -> bool:
-        """Whether the thread has stopped taking messages from its queue. Internal, but in release 0.9.0."""
+        """Whether this Router thread has stopped handling its queued messages.
+
+        Internal, but kept because release 0.9.0 had it.
+        """
         return self.state >= STOPPED
 
     @property
     def expects_successor(self) -> bool:
-        """Whether a draining thread still accepts messages to its name. Internal, but in release 0.9.0."""
+        """Whether the endpoint is draining, but still accepts the messages that are addressed directly to it.
+
+        A successor with the same name is expected to receive them. Internal, but kept because release 0.9.0 had it.
+        """
         return self.state is LEAVING
 
     def accepts_late(self, parcel: pb.Parcel) -> bool:
-        """Return whether the thread's state accepts a parcel from another process. Internal."""
+        """Return whether this Router thread accepts a batch of messages from another process.
+
+        During a shutdown, it accepts only some kinds of messages, such as replies. Internal.
+        """
         return self.accepts(arrival_of(parcel))
 
     def advance(self, state: ThreadState) -> None:
-        """Enter a state, unless the thread is already beyond it. Internal."""
+        """Move the endpoint to the lifecycle state `state`, unless it is already in a later state. Internal."""
         self.state = max(self.state, state)
         self.gate.wake()
 
     def accepts(self, arrival: Arrival, upstream: Upstream = NO_UPSTREAM) -> bool:
-        """Decide whether the thread takes a message. Only a local one has an `upstream`. Internal."""
+        """Return whether this endpoint accepts messages of the kind `arrival` in its current lifecycle state.
+
+        `upstream` contains the endpoints whose handlers led to the message. During a shutdown, this endpoint refuses
+        the message if it is among them, unless the message is a reply. This breaks message loops. Internal.
+        """
         if arrival not in ACCEPTED[self.state]:
             return False
         if self.state is not FINISHING or arrival is Arrival.REPLY:
@@ -193,7 +237,10 @@ class Mailbox(ABC):
         return self.has_handler and self not in upstream
 
     def finish(self) -> int:
-        """Stop the intake from other processes, and return the number of broadcasts that this discards. Internal."""
+        """Stop accepting new messages from other processes, and return the number of queued broadcasts discarded.
+
+        Replies are still accepted. Internal.
+        """
         self.advance(FINISHING)
         discarded = 0
         for message in self.queue.remove(self._stays_with_sender):
@@ -206,7 +253,12 @@ class Mailbox(ABC):
         return discarded
 
     def _stays_with_sender(self, message: Message) -> bool:
-        """Return whether a finishing thread gives up a queued message, which its sender does not take for handled."""
+        """Return whether a queued message can be returned to its sender at shutdown instead of being handled.
+
+        That requires a sender that is still waiting for the outcome, and so will learn that the message was refused.
+        The exception is a broadcast from another process to a handler with manual acknowledgement: the result is True,
+        and the broadcast is discarded.
+        """
         settlements = self.settlements
         if not self.has_handler:
             return message in settlements.open
@@ -220,13 +272,20 @@ class Mailbox(ABC):
 
     @abstractmethod
     def has_remote_member_for(self, job: Message) -> bool:
-        """Return whether another process can take a job that the thread has sent. Internal."""
+        """Return whether a group member in another process can take the load-balanced message `job`.
+
+        `job` is a message that this Router thread has sent. Internal.
+        """
 
     def _is_local(self, message: Message) -> bool:
         return self.settlements.is_pushed(message) or self._process.local(message.sender) is not None
 
     def has_work(self) -> bool:
-        """Return whether a finishing thread still has something to handle or to acknowledge. Internal."""
+        """Return whether this Router thread still has messages to handle or acknowledge.
+
+        This is checked while its process shuts down. Messages from other processes that the handler had already
+        received when the shutdown began do not count as waiting for an acknowledgement. Internal.
+        """
         if not self.has_handler or self.state >= STOPPED:
             return False
         if self.turn or len(self.queue) or self.queue.internal:
@@ -234,19 +293,30 @@ class Mailbox(ABC):
         return bool(self.settlements.open.keys() - self._taken_earlier)
 
     def note_upstream(self, messages: Iterable[Message], upstream: Upstream) -> None:
-        """Record the upstream of local messages before they are queued. Internal."""
+        """Record which Router threads of this process caused these messages to be sent.
+
+        This is done only during a shutdown, to detect messages that would circulate in a loop. Internal.
+        """
         if self.state is FINISHING:
             self._upstreams.update(dict.fromkeys(messages, upstream))
 
     def take_while_finishing(self) -> Message | None:
-        """Take the next message, and make it the upstream of whatever the caller sends. Internal."""
+        """Take the next message from the queue while the process is shutting down.
+
+        This also records, in a context variable, which endpoints led to that message. Whatever its handler sends
+        inherits the record, so that message loops can be detected. Internal.
+        """
         message = self.queue.take()
         if message is not None:
             CURRENT_UPSTREAM.set(self._upstreams.pop(message, NO_UPSTREAM) | {self})
         return message
 
     def check_local_send(self) -> None:
-        """Raise `ThreadEndedError` if a message to the thread's own process would be new intake. Internal."""
+        """Raise `ThreadEndedError` if this endpoint may no longer send to endpoints of its own process.
+
+        During shutdown, an endpoint without a handler may do so only from code that is working on a received message.
+        Anything else would start new work. Internal.
+        """
         if self.state is FINISHING and not self.has_handler and not works_on_message():
             raise ThreadEndedError(f"thread {self.name} is ending, and only handlers can send to its process with it")
 
@@ -259,19 +329,23 @@ class Mailbox(ABC):
         return self.admit_local(message, upstream)
 
     def admit_local(self, message: Message, upstream: Upstream) -> bool:
-        """Return whether the thread accepts a local message, and record its upstream if so. Internal."""
+        """Return whether this endpoint accepts a message from a sender in the same process.
+
+        `upstream` contains the endpoints whose handlers led to the message. If the message is accepted, they are
+        recorded in order to detect message loops during a shutdown. Internal.
+        """
         is_accepted = self.accepts(Arrival.LOCAL, upstream)
         if is_accepted:
             self.note_upstream([message], upstream)
         return is_accepted
 
     def return_jobs(self) -> None:
-        """Leave the queued load-balanced messages to other members. Internal."""
+        """Return the queued load-balanced messages to their senders, for other group members. Internal."""
         for message in self.queue.remove(self.settlements.is_returnable):
             self.return_job(message)
 
     def return_job(self, message: Message) -> None:
-        """Leave a load-balanced message that is no longer queued to another member. Internal."""
+        """Return a dequeued load-balanced message to its sender, for another group member. Internal."""
         self.settlements.settle(message, _ENDING)
 
     @property
@@ -291,7 +365,7 @@ class Mailbox(ABC):
     # Messages.
 
     def push(self, message: Message, sender: "Mailbox", is_accepted: bool = False) -> None:
-        """Accept a message from a thread of the same process. Internal."""
+        """Deliver a message to this Router thread directly from a sender in the same process. Internal."""
         flags = message.head.flags
         if flags & REPLY:
             self._requests.complete(message)
@@ -309,7 +383,7 @@ class Mailbox(ABC):
                 self.gate.waiters[sender.address] = None
 
     def push_confirmed(self, message: Message, sender: "Mailbox", settle: Settle) -> None:
-        """Work like `push`, and call `settle` with the message's outcome. Internal."""
+        """Accept a message from a thread of the same process, and call `settle` with its outcome. Internal."""
         if self.state is not RUNNING and not self._accepts_local(message, sender):
             settle(_ENDING)
             return
@@ -320,7 +394,10 @@ class Mailbox(ABC):
             settle(None)
 
     def deliver(self, messages: list[Message], sender: str, flags: int, nbytes: int = 0) -> bool:
-        """Accept messages from another process, and return whether their sender must pause. Internal."""
+        """Queue messages that have arrived from another process, and return whether their sender must pause.
+
+        Replies are not queued, but passed directly to the requests that await them. Internal.
+        """
         if flags & REPLY:
             for message in messages:
                 self._requests.complete(message)
@@ -333,11 +410,15 @@ class Mailbox(ABC):
         return must_pause
 
     def admits(self, sender: str) -> bool:
-        """Return whether a paused sender may resume. Internal."""
+        """Return whether a sender that this endpoint has paused may resume sending to it. Internal."""
         return self.ending or (self.queue.low and not self.gate.holds_back(sender))
 
     def threads(self) -> list[str]:
-        """Return the thread's address, for a handler that waits in its `drain`. Internal."""
+        """Return a list that contains only this endpoint's address.
+
+        Deadlock detection uses it to find out which endpoint a handler is waiting for while it awaits this endpoint's
+        `drain`. Internal.
+        """
         return [self.address]
 
     def fail(self, message: Message, reason: str) -> None:
@@ -359,12 +440,12 @@ class Mailbox(ABC):
             self._process.outgoing.settled(message, failure)
 
     def begin_turn(self) -> None:
-        """Note that the calling task is about to run handlers. Internal."""
+        """Start a time slice (turn) in which the calling task runs this endpoint's handler. Internal."""
         self.turn = Turn(self._process.clock.monotonic(), self.settlements.open)
         CURRENT_TURN.set(self.turn)
 
     def end_turn(self) -> None:
-        """Note that no handler runs any more. Internal."""
+        """End the current time slice (turn), because the endpoint's handler is no longer running. Internal."""
         if self.turn:
             self.turn.is_over = True
             self.turn.awaited.clear()
@@ -375,24 +456,32 @@ class Mailbox(ABC):
         return message.head.deadline <= self._process.clock.monotonic()
 
     def drop_expired(self, message: Message) -> None:
-        """Dispose of a request that nobody waits for any more. Internal."""
+        """Discard a received request whose deadline has passed.
+
+        If its sender awaits an acknowledgement, it is told that the request has expired. Otherwise the drop is only
+        counted. Internal.
+        """
         if not self.settlements.settle(message, _EXPIRED):
             self._process.outgoing.count(DROP_EXPIRED, 1)
 
     # Events and flow control.
 
     def dropped(self, event: Undelivered, flags: int) -> None:
-        """Handle the failure of a message that was sent with `flags`. Internal."""
+        """Report that a message sent by this endpoint was not delivered.
+
+        A pending request fails with an error. A message that is not a request produces an event if its `flags` include
+        `NOTIFY_DROP`. Internal.
+        """
         if not self._requests.dropped(event) and flags & NOTIFY_DROP and not flags & REQUEST:
             self.notify(event)
 
     def settled_locally(self, message: Message, failure: Failure | None) -> None:
-        """Handle the outcome of a message to a thread of the same process. Internal."""
+        """Report the failure, if any, of a message that was sent to an endpoint in the same process. Internal."""
         if failure:
             self.dropped(undelivered(failure, message.marker, message.recipient), message.head.flags)
 
     def notify(self, event: Event) -> None:
-        """Queue an event for `on_event`. Internal."""
+        """Queue an event, such as a failed send or a crashed process, for the `on_event` callback. Internal."""
         if not isinstance(event, Crashed):
             self._process.note_failure(event, is_heard=self.has_listener)
         if self.has_listener or not self.ending:
@@ -402,7 +491,10 @@ class Mailbox(ABC):
     tell = notify
 
     def release(self) -> None:
-        """Send xon to the waiting senders. Those that are held back will ask again. Internal."""
+        """Tell the senders that this endpoint's full queue had paused that they may resume.
+
+        A sender that must stay paused because of a deadlock is skipped, and will ask again later. Internal.
+        """
         waiting = list(self.gate.waiters)
         self.gate.waiters.clear()
         for sender in waiting:

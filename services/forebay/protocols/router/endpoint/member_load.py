@@ -1,4 +1,7 @@
-"""How busy a thread is, as it reports to the senders of its load-balanced groups."""
+"""Tracks how busy an endpoint is as a member of load-balanced groups.
+
+The endpoint reports its load to the senders, which choose the least busy member.
+"""
 
 from collections import OrderedDict
 from collections.abc import Callable
@@ -7,23 +10,40 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.protocols.router.flags import RETRANSMITTED
 
 QUICK_SECONDS = 0.005
-"""A member that finishes a message this often declines none: waiting for it is faster than trying another."""
+"""A group member that handles messages in fewer seconds than this never declines a message.
+
+Waiting for it is faster than trying another member.
+"""
 MAX_DECLINED = 4096
-"""Senders whose last declined message is remembered."""
+"""Maximum number of senders for which a busy group member remembers the last message that it declined.
+
+The member needs this to recognize a retransmission of that message.
+"""
 
 
 class MemberLoad:
-    """Decides whether a thread declines a message from a sender that took it for idle."""
+    """Decides whether a busy group member declines a load-balanced message.
+
+    A sender may choose a member because of an outdated report that it was idle. If the member declines, the sender
+    tries another member.
+    """
 
     __slots__ = ("_declined", "_deferred", "_monotonic", "_progressed", "_quick", "concurrent", "defers", "prefetch")
 
     def __init__(self, prefetch: int, monotonic: Callable[[], float]) -> None:
         self.prefetch = prefetch
-        """The number of unhandled messages that the thread wants at most."""
+        """The maximum number of unhandled messages that this group member wants to have at one time."""
         self.concurrent = False
-        """Whether it has asked for that many at once."""
+        """Whether senders may give this group member `prefetch` unhandled messages right from the start.
+
+        If False, they start with one message and raise the number gradually.
+        """
         self.defers: Callable[[pb.Parcel], bool] | None = None
-        """Tells whether the answer to a probe has to wait, because the thread would return its sender's messages."""
+        """A callback that decides whether this group member postpones its answer to a sender's search.
+
+        Senders search for group members before they load-balance messages. The answer is postponed while the member
+        would refuse that sender's messages.
+        """
         self._deferred: dict[tuple[str, int], Callable[[], None]] = {}
         self._monotonic = monotonic
         self._progressed = 0.0
@@ -31,17 +51,20 @@ class MemberLoad:
         self._declined: OrderedDict[tuple[str, int], int] | None = None
 
     def defer(self, probe: pb.Parcel, answer: Callable[[], None]) -> None:
-        """Keep the function that answers a probe, in place of that for its sender's previous one."""
+        """Store a function that later answers a sender's search for group members.
+
+        It replaces the function for that sender's previous search.
+        """
         self._deferred[probe.sender, probe.incarnation] = answer
 
     def answer_deferred(self) -> None:
-        """Try again to answer the probes that have had to wait."""
+        """Try again to answer the postponed searches for group members."""
         deferred, self._deferred = self._deferred, {}
         for answer in deferred.values():
             answer()
 
     def started(self) -> None:
-        """Note that the thread was idle, and has got a message."""
+        """Record the time at which an idle group member received a message and became busy."""
         self._progressed = self._monotonic()
 
     def finished(self) -> None:
@@ -50,7 +73,10 @@ class MemberLoad:
         self._quick, self._progressed = now - self._progressed < QUICK_SECONDS, now
 
     def declines(self, parcel: pb.Parcel) -> bool:
-        """Return whether the busy thread declines a new parcel, and remember it if so."""
+        """Return whether this busy group member declines a load-balanced message, leaving it to another one.
+
+        A declined message is remembered, in order to recognize a later retransmission of it.
+        """
         is_quick = self._quick and self._monotonic() - self._progressed < QUICK_SECONDS
         if is_quick or parcel.flags & RETRANSMITTED or parcel.count != 1:
             return False
@@ -62,7 +88,11 @@ class MemberLoad:
         return True
 
     def takes_after_all(self, duplicate: pb.Parcel) -> bool:
-        """Return True, once, for the retransmission of a declined parcel, whose sender has missed the answer."""
+        """Return whether to accept a duplicate, because it retransmits a message that this member declined.
+
+        The retransmission shows that the sender never received the refusal, and so has not given the message to another
+        group member. This returns True only once for each declined message.
+        """
         key = duplicate.sender, duplicate.incarnation
         if not (self._declined and duplicate.flags & RETRANSMITTED and self._declined.get(key) == duplicate.first):
             return False

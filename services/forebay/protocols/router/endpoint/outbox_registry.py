@@ -1,4 +1,4 @@
-"""`OutboxRegistry`: the unacknowledged messages of all threads of a process."""
+"""`OutboxRegistry`: the sent but unacknowledged messages of all named threads of a process."""
 
 from collections.abc import Container
 
@@ -12,34 +12,37 @@ OwnedOutbox = tuple[Outbox, OutcomeReporter]
 
 
 class OutboxRegistry:
-    """The outboxes and balancers of all threads of a process, including threads that have ended."""
+    """The send buffers (outboxes) and load balancers of all named threads of a process, even ended ones."""
 
     def __init__(self, outgoing: RequestBuffer, settings: OutboxSettings) -> None:
         self.balancers: dict[int, tuple[Balancer, OutcomeReporter]] = {}
-        """By incarnation."""
+        """Each load balancer and the Router thread that uses it, by the ID of the balancer's message stream."""
         self._settings = settings
         self._outgoing = outgoing
         self._outboxes: dict[int, OwnedOutbox] = {}
 
     def add(self, outbox: Outbox, thread: OutcomeReporter) -> None:
-        """Register a thread's outbox."""
+        """Register a send buffer (outbox), together with the Router thread that sends through it."""
         self._outboxes[outbox.incarnation] = outbox, thread
 
     def remove(self, outbox: Outbox) -> None:
-        """Unregister an outbox."""
+        """Unregister a send buffer (outbox), if it is registered."""
         self._outboxes.pop(outbox.incarnation, None)
 
     def remove_balancer(self, balancer: Balancer) -> None:
-        """Unregister an empty balancer and its outboxes."""
+        """Unregister a load balancer that has no messages left, and its send buffers for the group's members."""
         del self.balancers[balancer.incarnation]
         balancer.close()
 
     def get(self, incarnation: int) -> OwnedOutbox | None:
-        """Return the outbox with this incarnation, and its thread."""
+        """Return the send buffer (outbox) of a message stream, and the Router thread that owns it.
+
+        `incarnation` is the stream's ID. Returns None if it is unknown.
+        """
         return self._outboxes.get(incarnation)
 
     def to(self, recipients: Container[str]) -> list[OwnedOutbox]:
-        """Return the outboxes to any of the threads."""
+        """Return the send buffers (outboxes) whose recipient is one of the endpoints in `recipients`."""
         return [
             owned for owned in self._outboxes.values() if owned[0].recipient in recipients and not owned[0].multicast
         ]
@@ -54,7 +57,7 @@ class OutboxRegistry:
                 self._outgoing.ready(outbox)
 
     def tick(self, now: float) -> None:
-        """Send probes for overdue receipts, and let the balancers look for members."""
+        """Ask about messages whose receipts are overdue, and let the load balancers look for group members."""
         for outbox, thread in list(self._outboxes.values()):
             if probe := outbox.probe(now):
                 self._outgoing.probe(probe)
@@ -69,7 +72,10 @@ class OutboxRegistry:
             balancer.tick(now)
 
     def prune(self) -> None:
-        """Remove the empty outboxes and balancers of threads that have ended."""
+        """Remove the empty send buffers and load balancers of the named threads that have ended.
+
+        A thread keeps all of them while one of its load balancers has unfinished messages.
+        """
         busy = {owner for balancer, owner in self.balancers.values() if not balancer.empty}
         for balancer, owner in list(self.balancers.values()):
             if owner.ended.done() and owner not in busy:
@@ -79,7 +85,10 @@ class OutboxRegistry:
                 self.remove(outbox)
 
     def abandon(self, failure: Failure, senders: Container[OutcomeReporter] | None = None) -> None:
-        """Give up the messages of some threads, by default of all, so that nothing waits for their receipts."""
+        """Fail all unacknowledged messages of the named threads in `senders`, by default of all threads.
+
+        Nothing then waits for their acknowledgements.
+        """
         outboxes = [owned for owned in self._outboxes.values() if senders is None or owned[1] in senders]
         # A balancer hands an abandoned message to its next member, until none is left.
         while pending := [owned for owned in outboxes if not owned[0].empty]:
@@ -90,17 +99,20 @@ class OutboxRegistry:
                 balancer.drop_backlog(balancer.next, failure)
 
     def withdraw_jobs(self, failure: Failure, groups: Container[str] | None = None) -> None:
-        """Fail the load-balanced messages that no member has been given, by default those to all groups."""
+        """Fail the load-balanced messages that are still waiting to be assigned to a group member.
+
+        If `groups` is given, only the messages to those groups fail.
+        """
         for balancer, _ in self.balancers.values():
             if groups is None or balancer.recipient in groups:
                 balancer.drop_backlog(balancer.next, failure)
 
     def unresolved(self) -> int:
-        """Return the number of messages that lack a receipt."""
+        """Return the number of this process's outgoing messages that have neither been acknowledged nor failed."""
         sent = sum(outbox.unresolved for outbox, _ in self._outboxes.values())
         return sent + sum(balancer.waiting for balancer, _ in self.balancers.values())
 
     @property
     def empty(self) -> bool:
-        """Whether every message has a receipt."""
+        """Whether all of this process's outgoing messages have been acknowledged or have failed."""
         return all(pending.empty for table in (self._outboxes, self.balancers) for pending, _ in table.values())

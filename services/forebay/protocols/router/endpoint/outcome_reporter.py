@@ -1,4 +1,4 @@
-"""`OutcomeReporter`: the part of a thread that learns which of its messages to other processes have failed."""
+"""`OutcomeReporter`, which tells a sending endpoint when its messages to other processes have failed."""
 
 from collections.abc import Container
 
@@ -19,10 +19,18 @@ from forebay.protocols.router.skal import (
 
 
 class OutcomeReporter(Mailbox):
-    """Passes the failures in a thread's outboxes on to its futures, requests and events."""
+    """Tells a Router thread that messages which it sent have failed.
+
+    A failure goes to the caller that awaits the message's confirmation or reply. Otherwise it becomes an event for
+    `on_event`, if the message has the flag `NOTIFY_DROP` and is not a request.
+    """
 
     def report_dropped(self, outbox: Outbox, chunks: list[Chunk], notice: str, extra: str) -> None:
-        """Report the failure of every message of the chunks that has no outcome yet. Internal."""
+        """Report the unacknowledged messages in `chunks` as dropped.
+
+        A message that may have been retransmitted is reported with an unknown outcome instead, because another
+        transmission of it may have arrived. Internal.
+        """
         for chunk in chunks:
             for run in chunk.unsettled():
                 first, end = run.start, min(run.stop, outbox.next)
@@ -43,11 +51,18 @@ class OutcomeReporter(Mailbox):
                 self.dropped(undelivered(failure, marker, outbox.recipient), flags)
 
     def report_unconfirmed(self, outbox: Outbox, sequences: range, extra: str) -> None:
-        """Give up waiting for the confirmations of a range of messages. Internal."""
+        """Report the messages numbered `sequences` as having an unknown outcome.
+
+        Their sender then stops waiting for the confirmation that they were handled. Internal.
+        """
         self._report(outbox, sequences, CONFIRM, Failure(OUTCOME_UNKNOWN, extra))
 
     def drop_receipt(self, outbox: Outbox, chunks: list[Chunk], receipt: pb.Receipt, notice: str) -> None:
-        """Handle a negative receipt, which has resolved `chunks`. Internal."""
+        """Handle a negative acknowledgement (`receipt`) by reporting the messages that it covers as dropped.
+
+        `chunks` are the unacknowledged batches that it covers. It is ignored if it only concerns a duplicate of
+        messages whose outcome is already known. Internal.
+        """
         flags = receipt.flags
         # Otherwise the messages already have their outcome, and this receipt concerns another copy.
         if chunks or flags & SENT_ONCE or (receipt.outcome == pb.OUTCOME_SHUTDOWN and not flags & RETRANSMITTED):
@@ -56,7 +71,10 @@ class OutcomeReporter(Mailbox):
             self.report_dropped(outbox, [dropped], notice, receipt.extra)
 
     def abandon(self, outbox: Outbox, failure: Failure) -> None:
-        """Give up all messages of an outbox. Those that were transmitted have an unknown outcome. Internal."""
+        """Fail all unacknowledged messages to one recipient.
+
+        Those already transmitted are reported with an unknown outcome. Internal.
+        """
         notice, extra = failure
         transmitted, end = outbox.transmitted, outbox.next
         chunks = list(outbox.abandon())
@@ -75,12 +93,19 @@ class OutcomeReporter(Mailbox):
         )
 
     def probe_requests(self) -> None:
-        """Ask whether the threads that owe replies still exist, because only a crash is announced. Internal."""
+        """Ask each recipient that has not yet replied to a request whether it still exists.
+
+        Routers announce when a recipient crashes, but not when it ends normally, so the sender has to ask. Internal.
+        """
         for outbox in self._requests.waiting_outboxes():
             self._process.outgoing.probe(outbox.request_probe())
 
     def recipient_ended(self, answer: pb.Receipt) -> None:
-        """Fail the requests that the negative answer to such a probe covers. Internal."""
+        """Fail the requests that await a reply from a recipient that has ended.
+
+        `answer` reports that the recipient no longer exists. It comes from a router, or from the process that has or
+        had the recipient's name. Internal.
+        """
         self._requests.abandon(
             lambda outbox, sequence: outbox.incarnation == answer.incarnation and sequence <= answer.first,
             f"the recipient has ended without replying ({answer.extra})",

@@ -1,4 +1,4 @@
-"""Tracks a thread's requests until they are answered, fail or expire."""
+"""Tracks the requests that a named thread has sent, until they are answered, fail or expire."""
 
 import asyncio
 import secrets
@@ -11,11 +11,14 @@ from forebay.protocols.router.outbox import Outbox
 from forebay.protocols.router.skal import DROP_EXPIRED, OUTCOME_UNKNOWN
 
 MessageId = tuple[int, int]
-"""Incarnation and sequence number of a message."""
+"""Identifies a sent message: the ID of its stream (incarnation) and its sequence number."""
 Reply = asyncio.Future[Message]
 
 START_BITS = 48
-"""Size of a thread's first correlation number. It stays exact in a responder that reads it as a JavaScript number."""
+"""The size in bits of the random number from which an endpoint starts numbering its requests.
+
+It is small enough that JavaScript clients can represent the numbers exactly.
+"""
 
 
 class PendingRequests:
@@ -27,12 +30,15 @@ class PendingRequests:
         self._open: dict[int, tuple[Reply, MessageId, asyncio.TimerHandle]] = {}
         self._by_id: dict[MessageId, int] = {}
         self._sent: dict[int, tuple[Outbox, int]] = {}
-        """The outbox and sequence number of each request to a known thread of another process."""
+        """The send buffer and sequence number of each pending request, by correlation number.
+
+        A request is listed only if its recipient is known and the request goes through the router.
+        """
 
     def begin(self, message_id: MessageId, timeout: float) -> tuple[int, Reply]:
         """Register a request, and return its correlation number and a future for the reply.
 
-        The future fails with `TimeoutError` after `within` seconds. The caller must call `end`.
+        The future fails with `TimeoutError` after `timeout` seconds. The caller must call `end`.
         """
         self._last = number = self._last + 1
         loop = asyncio.get_running_loop()
@@ -42,30 +48,37 @@ class PendingRequests:
         return number, reply
 
     def expect(self, number: int, outbox: Outbox, sequence: int) -> None:
-        """Record how a request is sent to the thread that owes the reply, unless the request has ended."""
+        """Record how the request with the correlation number `number` was sent.
+
+        `outbox` is its send buffer, and `sequence` is its sequence number there. This does nothing if the request is no
+        longer pending.
+        """
         if number in self._open:
             self._sent[number] = outbox, sequence
 
     def waiting_outboxes(self) -> set[Outbox]:
-        """Return the outboxes with requests that were received, but not answered."""
+        """Return the send buffers (outboxes) whose recipients have received a request but not replied."""
         return {outbox for outbox, sequence in self._sent.values() if sequence < outbox.floor}
 
     def abandon(self, is_lost: Callable[[Outbox, int], bool], extra: str) -> None:
-        """Fail the requests, chosen by outbox and sequence number, whose recipients have gone."""
+        """Fail the pending requests whose recipients are gone, reporting an unknown outcome.
+
+        `is_lost` selects them by their send buffer and sequence number.
+        """
         for number, (outbox, sequence) in self._sent.items():
             if is_lost(outbox, sequence):
                 marker = Marker(outbox.sender, *self._open[number][1])
                 self.dropped(undelivered(Failure(OUTCOME_UNKNOWN, extra), marker, outbox.recipient))
 
     def end(self, number: int) -> None:
-        """Forget a request."""
+        """Stop tracking the request with this correlation number, and cancel its timeout."""
         _, message_id, timer = self._open.pop(number)
         timer.cancel()
         self._sent.pop(number, None)
         self._by_id.pop(message_id, None)
 
     def complete(self, message: Message) -> None:
-        """Deliver a reply. Late replies are discarded."""
+        """Pass a reply to the caller that awaits it. The reply is discarded if its request is no longer pending."""
         pending = self._open.get(message.correlation)
         if pending and not pending[0].done():
             pending[0].set_result(message)
@@ -82,7 +95,7 @@ class PendingRequests:
         return True
 
     def close(self, name: str) -> None:
-        """Fail all requests, because the thread `name` has ended."""
+        """Fail all requests that await a reply, because their sender, the Router thread `name`, has ended."""
         for reply, _, _ in self._open.values():
             if not reply.done():
                 reply.set_exception(ThreadEndedError(f"thread {name} has ended before the reply arrived"))

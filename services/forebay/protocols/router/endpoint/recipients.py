@@ -1,4 +1,4 @@
-"""The recipients of one thread, each with its outbox or balancer."""
+"""The send state of one named thread for each of its recipients: a send buffer or a load balancer."""
 
 from collections.abc import Sequence
 from functools import partial
@@ -25,9 +25,15 @@ from forebay.protocols.router.skal import (
 )
 
 MAX_INCARNATIONS = 2**24
-"""Incarnation numbers reserved for one thread's recipients."""
+"""Number of message stream IDs (incarnations) that are reserved for each Router thread.
+
+A thread needs a separate ID for each recipient that it sends to.
+"""
 ECHO_SECONDS = 2.0
-"""Time after which a multicast that has not come back to the members in its own process counts as lost."""
+"""Seconds for which a process waits to receive a multicast that it has sent itself.
+
+The router delivers a multicast to all group members, including those in the sending process.
+"""
 
 
 class SenderHost(MailboxHost, Protocol):
@@ -38,33 +44,45 @@ class SenderHost(MailboxHost, Protocol):
     outboxes: OutboxRegistry
 
     def local_members(self, group: str, name: str | None = None) -> Sequence[Mailbox]:
-        """Return a group's members in this process, or only those that get messages of one name."""
+        """Return the Router threads of this process that are members of a group.
+
+        If `name` is given, return only the members whose filters accept that message name.
+        """
 
 
 class Recipient:
-    """A thread's send state for one recipient."""
+    """What a Router thread needs for sending to one address, such as its send buffer and sequence number."""
 
     __slots__ = ("address", "epoch", "head", "number", "outbox", "sequence", "target", "used")
 
     def __init__(self, sender: str, address: str, number: int) -> None:
-        """Both addresses include the domain. `number` is the incarnation of locally delivered messages."""
+        """Create the state for sending from the address `sender` to `address`, both with their domains.
+
+        `number` is the message stream ID to use if the recipient is in the same process.
+        """
         self.address = address
         self.number = number
         self.target: Mailbox | None = None
         """The recipient's thread, if it is in the same process."""
         self.epoch = -1
-        """The process's epoch when `target` was resolved."""
+        """The value of `Process.epoch` when the recipient was last looked up among the local Router threads.
+
+        If the two values differ, the threads have changed and `target` may be outdated.
+        """
         self.outbox: Outbox | None = None
-        """Messages sent through the router; None before the first."""
+        """The send buffer for messages that go to this recipient through the router; None until one is sent."""
         self.sequence = 0
         """Sequence number of the last locally delivered message."""
         self.used = 0.0
         """Approximate time of the last send through the router."""
         self.head = Header(sender, address, number, DEFAULT_TTL, NOTIFY_DROP)
-        """Header of the last locally delivered message, which the next one can usually share."""
+        """The header of the last message that was delivered to this recipient within the same process.
+
+        It is cached because the next message usually has an identical header.
+        """
 
     def threads(self) -> list[str]:
-        """Return the recipient's address."""
+        """Return the recipient's address as a list of one item, for use by deadlock detection."""
         return [self.address]
 
 
@@ -76,32 +94,48 @@ class _Group(Recipient):
     def __init__(self, sender: str, address: str) -> None:
         super().__init__(sender, address, 0)
         self.echoed = 0
-        """Sequence number of the last message that has come back from the router."""
+        """The sequence number of this sender's latest multicast that came back from the router.
+
+        Multicasts pass through the router even for group members in the sender's own process.
+        """
         self.upstreams: dict[int, Upstream] = {}
-        """By sequence number, for the messages that were sent while finishing."""
+        """The Router threads of this process whose handlers caused each multicast, by its sequence number.
+
+        Only multicasts that are sent while the process shuts down are recorded.
+        """
 
 
 class RecipientTable:
-    """The recipients of one thread, by the addresses that it has used."""
+    """The recipients to which one named thread has sent messages, by address."""
 
     def __init__(self, thread: OutcomeReporter, process: SenderHost, requests: PendingRequests) -> None:
         self._requests = requests
         self.known: dict[str, Recipient] = {}
-        """An entry is current if its `epoch` equals that of the process."""
+        """The send state for each recipient, by address.
+
+        An entry must be looked up again if its `epoch` differs from the process's, because endpoints have then been
+        added to or removed from the process.
+        """
         self._thread = thread
         self._process = process
         self._groups: dict[str, _Group] = {}
         self._group_outboxes: dict[int, _Group] = {}
-        """The same groups, by the incarnations of their outboxes."""
+        """The state for multicasting to each group, by the ID of the message stream that goes to the group."""
         self._balancers: dict[tuple[str, str, Upstream], Balancer] = {}
-        """By group, message name, and the upstream before this thread, which decides who may take the messages."""
+        """This sender's load balancers, keyed by (group, message name, upstream).
+
+        "Upstream" is the set of this process's endpoints whose handlers led to the messages. It matters only during a
+        shutdown, when an endpoint must not receive a message that it has caused itself.
+        """
         self._incarnations = 0
 
     @property
     def empty(self) -> bool:
-        """Whether every message has a receipt."""
-        outboxes = (each.outbox for table in (self.known, self._groups) for each in table.values() if each.outbox)
-        return all(outbox.empty for outbox in outboxes) and all(each.empty for each in self._balancers.values())
+        """Whether all outgoing messages of this Router thread have been acknowledged or have failed."""
+        outboxes = (
+            recipient.outbox for table in (self.known, self._groups) for recipient in table.values() if recipient.outbox
+        )
+        return all(outbox.empty for outbox in outboxes) and all(balancer.empty for balancer in self._balancers.values())
 
     def find(self, address: str) -> Recipient:
         """Return the recipient for an address, resolving whether it is local.
@@ -119,7 +153,10 @@ class RecipientTable:
         return recipient
 
     def group(self, address: str) -> Recipient:
-        """Return the recipient for a group. Even local members are reached through the router."""
+        """Return the send state for multicasts to the group at `address`, creating it if necessary.
+
+        Multicasts always pass through the router, even to members in this process.
+        """
         self._check()
         group = self._groups.get(address)
         if group is None:
@@ -132,18 +169,28 @@ class RecipientTable:
         return group
 
     def note_echo(self, incarnation: int, sequence: int) -> None:
-        """Record that the multicasts up to a sequence number have come back from the router."""
+        """Record that the router delivered this sender's multicasts, up to `sequence`, back to this process.
+
+        `incarnation` identifies the stream of multicasts to one group.
+        """
         if group := self._group_outboxes.get(incarnation):
             group.echoed = max(group.echoed, sequence)
 
     def upstream_of_multicast(self, message: Message) -> Upstream:
-        """Return the upstream of a multicast that the thread has sent."""
+        """Return the endpoints of this process whose handlers led to a multicast, including its sender.
+
+        During a shutdown, these endpoints refuse the multicast, so that a message loop cannot keep the process running.
+        """
         group = self._group_outboxes.get(message.head.incarnation)
         upstream = group.upstreams.get(message.sequence, NO_UPSTREAM) if group else NO_UPSTREAM
         return upstream | {self._thread}
 
     def has_local_multicasts(self) -> bool:
-        """Return whether multicasts are on their way to another thread of this process."""
+        """Return whether another endpoint of this process has yet to receive a multicast from this sender.
+
+        Such multicasts travel to the router and back, so a shutdown has to wait for them. The multicasts to a group no
+        longer count `ECHO_SECONDS` after the last of them was sent.
+        """
         upstream: Upstream = frozenset({self._thread})
         for group in self._groups.values():
             is_recent = self._process.now - group.used < ECHO_SECONDS
@@ -154,7 +201,7 @@ class RecipientTable:
         return False
 
     def balancer(self, address: str, name: str) -> Balancer:
-        """Return the balancer for messages of one name to a group."""
+        """Return the load balancer for messages called `name` to the group at `address`, or create it."""
         self._check()
         upstream = NO_UPSTREAM
         if self._thread.state is FINISHING and self._process.local_members(address, name):
@@ -181,25 +228,37 @@ class RecipientTable:
         return balancer
 
     def prefer_other_processes(self) -> None:
-        """Give this process's own members only the jobs that nobody else can take, because it is ending."""
+        """Make load-balanced messages go to group members in other processes where possible.
+
+        This is called when this process begins to shut down.
+        """
         for balancer in self._balancers.values():
             balancer.is_last_resort = self._is_local
 
     def has_remote_member_for(self, job: Message) -> bool:
-        """Return whether another process has an active member for a job that the thread has sent."""
-        balancers = (each for each in self._balancers.values() if each.uses(job.head.incarnation))
+        """Return whether a group member in another process could take the load-balanced message `job`."""
+        balancers = (balancer for balancer in self._balancers.values() if balancer.uses(job.head.incarnation))
         return any(balancer.has_member_except(self._is_local) for balancer in balancers)
 
     def _is_local(self, address: str) -> bool:
         return self._process.local(address) is not None
 
     def upstream_of(self, parcel: pb.Parcel) -> Upstream:
-        """Return the upstream of a load-balanced parcel or a probe that the thread has sent."""
-        found = (upstream for (_, _, upstream), each in self._balancers.items() if each.uses(parcel.incarnation))
+        """Return this process's endpoints whose handlers led to a load-balanced message, and its sender.
+
+        `parcel` contains the message, or is the search for a group member to take it. During a shutdown, these
+        endpoints refuse the message, so that a message loop cannot keep the process running.
+        """
+        found = (
+            upstream for (_, _, upstream), balancer in self._balancers.items() if balancer.uses(parcel.incarnation)
+        )
         return next(found, NO_UPSTREAM) | {self._thread}
 
     def has_local_jobs(self) -> bool:
-        """Return whether a thread of this process may still get load-balanced messages. Others can return theirs."""
+        """Return whether this sender has unfinished load-balanced messages that its process could receive.
+
+        That is so if an endpoint of this process is in the group and still accepts them.
+        """
         for (group, name, upstream), balancer in self._balancers.items():
             for member in self._process.local_members(group, name):
                 if not balancer.empty and member.accepts(Arrival.LOCAL, upstream | {self._thread}):
@@ -225,7 +284,7 @@ class RecipientTable:
         return recipient.outbox
 
     def open_outbox(self, recipient: str, group: str) -> Outbox:
-        """Create and register an outbox."""
+        """Create and register a buffer (outbox) for this sender's unacknowledged messages to `recipient`."""
         settings = self._process.settings.outbox
         outbox = Outbox(self._thread.address, recipient, self._next_incarnation(), settings, group)
         outbox.on_reopened = self._thread.gate.received
@@ -233,11 +292,11 @@ class RecipientTable:
         return outbox
 
     def close_outbox(self, outbox: Outbox) -> None:
-        """Unregister an outbox."""
+        """Remove a send buffer (outbox) from the process's registry of send buffers."""
         self._process.outboxes.remove(outbox)
 
     def next_message_id(self, recipient: Recipient) -> tuple[int, int]:
-        """Return the incarnation and sequence number of the next message to a recipient."""
+        """Return the stream ID (incarnation) and sequence number of the next message to a recipient."""
         if recipient.target is not None:
             return recipient.number, recipient.sequence + 1
         outbox = self.outbox(recipient)

@@ -1,4 +1,7 @@
-"""Collects a process's outgoing messages, receipts, signals and registrations into batched `AttachRequest`s."""
+"""Batches what a client process sends to its router into `AttachRequest` messages.
+
+That includes outgoing messages, acknowledgements, flow control signals and registrations of Router threads.
+"""
 
 from collections import Counter, deque
 from typing import TYPE_CHECKING, TypeVar
@@ -17,61 +20,89 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 MAX_ITEMS = 1000
-"""Registrations, memberships, alarms, probes, signals or receipts per request, which keeps it within gRPC's limit."""
+"""The maximum number of items of each kind, such as acknowledgements, in one request to the router.
+
+This keeps the request below gRPC's message size limit. It does not apply to message batches, which are limited by size,
+or to drop counts and acknowledgements of buffered broadcasts.
+"""
 MAX_COUNT = 2**32 - 1
 MAX_PARCEL_BYTES = 3 << 20
-"""Upper bound on the target size of the parcels in one request."""
+"""Upper bound on the target size of the message batches in one request."""
 PARCEL_OVERHEAD = 1000
-"""Upper bound on the size of a parcel without its messages."""
+"""Upper bound on the encoded size of a message batch, without its messages."""
 MAX_UNACKNOWLEDGED = 1024
-"""Received messages above which receipts are sent immediately, before the senders' windows fill up."""
-RECEIPT_BATCH_SECONDS = 0.005
-"""Time for which requests are sent without the pending receipts, so that one receipt covers many messages.
+"""Number of received messages that may wait for a batched acknowledgement.
 
-A receipt costs every hop as much as a message, and request/reply traffic does not wait for receipts.
+Above this, they are acknowledged at once, so that their senders' send windows do not fill up.
+"""
+RECEIPT_BATCH_SECONDS = 0.005
+"""Seconds for which an acknowledgement (receipt) may be delayed, so that it can cover many messages.
+
+Forwarding an acknowledgement costs each router as much as forwarding a message. The delay does not slow down requests
+and replies, because they do not wait for acknowledgements.
 """
 
 
 class RequestBuffer:
-    """Buffers everything for the router until the stream takes the next request."""
+    """Collects what a client process has to send to its router, and batches it into requests.
+
+    The connection takes the next request whenever it is ready to write one.
+    """
 
     def __init__(self, max_bytes: int) -> None:
-        """`max_bytes` is the target size of the messages in one request."""
+        """Create an empty buffer. `max_bytes` is the target size of the messages in one request."""
         self.wake: Callable[[], None] = lambda: None
         """Called when a request is ready."""
         self.wake_later: Callable[[], None] = lambda: None
-        """Called when a receipt is pending, which may wait for other traffic.
+        """A callback for when an acknowledgement is queued that does not have to be sent at once.
 
-        The callee must later call `flush_receipts`.
+        The acknowledgement may wait for the next request to the router. The callback must arrange for `flush_receipts`
+        to be called later, in case there is no such request.
         """
         self.parcel_bytes = 0
-        """Size of the messages in the request that was taken last."""
+        """Total size in bytes of the messages in the last request that was built for the router."""
         self.step_bytes = 0
-        """If not 0, a lower target size of the messages in one request."""
+        """A temporary limit on the bytes of messages in one request to the router, or 0 for none.
+
+        It is set while sending is throttled, and applies only if it is below the normal target size.
+        """
         self.is_paused = False
-        """Whether messages are held back. Everything else is still sent."""
+        """Whether the sending of messages to the router is paused.
+
+        Acknowledgements, signals and other control data are still sent. So is a waiting large batch if a deregistration
+        is queued, because the deregistration must not overtake it.
+        """
         self._max_bytes = min(max_bytes, MAX_PARCEL_BYTES)
         self._ready: deque[Outbox] = deque()
         self._large: pb.Parcel | None = None
-        """A parcel that needs a request of its own."""
+        """A batch of messages that waits to be sent in a request of its own, because of its size."""
         self._probes: list[pb.Parcel] = []
         self._births: list[pb.Birth] = []
         self._memberships: list[pb.Membership] = []
         self._signals: list[pb.Signal] = []
         self._receipts: list[pb.Receipt] = []
         self._settled: pb.Receipt | None = None
-        """The latest receipt of `settled`, which the next message may extend if it has `_settled_key`."""
+        """The latest queued receipt that reports messages as handled or failed.
+
+        It is extended to cover the same sender's next message if that has the same flags and outcome.
+        """
         self._settled_key: object = None
         self._part: pb.Receipt | None = None
-        """The latest pending receipt of `received_part`."""
+        """The most recently queued acknowledgement that covers only some of the messages in a batch.
+
+        It is extended if the batch's next message is acknowledged too.
+        """
         self._part_parcel: pb.Parcel | None = None
         self._runs: dict[int, pb.Receipt] = {}
-        """The latest RECEIVED receipt per incarnation, which consecutive parcels extend."""
+        """The most recently queued acknowledgement of arrival for each sender, by the sender's stream ID.
+
+        It is extended to cover the following batches, so that they need no acknowledgements of their own.
+        """
         self._received = 0
-        """Messages covered by the pending receipts."""
+        """Number of received messages whose acknowledgements have not been sent to the router yet."""
         self._flush_requested = False
         self._deferred_since: float | None = None
-        """Time at which a request was first sent without the pending receipts."""
+        """Time since which the queued acknowledgements have been left out of requests, in order to batch them."""
         self._alarms: list[pb.Alarm] = []
         self._deaths: list[str] = []
         self._dropped: Counter[str] = Counter()
@@ -81,23 +112,23 @@ class RequestBuffer:
 
     @property
     def has_receipts(self) -> bool:
-        """Whether receipts are pending."""
+        """Whether acknowledgements or failure reports for received messages are waiting to be sent."""
         return bool(self._receipts)
 
     @property
     def has_large(self) -> bool:
-        """Whether the next message needs a request of its own."""
+        """Whether the next batch of messages is so large that it must go to the router in a separate request."""
         return self._large is not None
 
     def prefer(self, outbox: Outbox) -> None:
-        """Schedule an outbox before all others."""
+        """Put a send buffer (outbox) first in line, so that its messages are the next to go to the router."""
         if outbox.queued:
             self._ready.remove(outbox)
         outbox.queued = True
         self._ready.appendleft(outbox)
 
     def ready(self, outbox: Outbox) -> None:
-        """Schedule an outbox that has something to send."""
+        """Put a send buffer (outbox) in line, so that its messages are included in a request to the router."""
         if not outbox.queued:
             outbox.queued = True
             self._ready.append(outbox)
@@ -109,7 +140,11 @@ class RequestBuffer:
         self.wake()
 
     def withdraw_birth(self, name: str) -> None:
-        """Undo a thread's registration, whether or not it has been sent."""
+        """Cancel an endpoint's registration with the router.
+
+        The registration is removed if it is still queued, and a deregistration is queued in case it has already been
+        sent.
+        """
         # A birth that is queued together with a death is sent after it.
         self._births = [birth for birth in self._births if birth.name != name]
         self.death(name)
@@ -120,46 +155,65 @@ class RequestBuffer:
         self.wake()
 
     def membership(self, thread: str, group: str, *, leave: bool = False, rejoin: bool = False) -> None:
-        """Queue a change of group membership."""
+        """Queue a request to add the endpoint `thread` to a group or, with `leave`, to remove it.
+
+        `rejoin` marks a membership that is being restored after a reconnect.
+        """
         self._memberships.append(pb.Membership(thread=thread, group=group, leave=leave, rejoin=rejoin))
         self.wake()
 
     def hold_broadcasts(self, thread: str, *, hold: bool) -> None:
-        """Queue the request to keep a thread's broadcasts at the router, or to send them."""
+        """Queue a request for the router to buffer the broadcasts for the slow endpoint `thread`.
+
+        If `hold` is False, the request asks the router to resume sending them.
+        """
         self._holds[thread] = hold
         self.wake()
 
     def confirm_held(self, thread: str, ticket: int) -> None:
-        """Queue the confirmation of a thread's backlog up to a ticket."""
+        """Tell the router that a slow Router thread has received broadcasts from the router's buffer.
+
+        The router numbers the buffered batches. This acknowledges all batches up to the number `ticket`.
+        """
         self._tickets[thread] = ticket
         self.wake()
 
     def probe(self, parcel: pb.Parcel) -> None:
-        """Queue a probe."""
+        """Queue a probe, which is a query that carries no messages.
+
+        A sender uses probes to ask a recipient about overdue acknowledgements, and to search for the members of a
+        group.
+        """
         self._probes.append(parcel)
         self.wake()
 
     def count(self, notice: str, messages: int) -> None:
-        """Add messages to the router's counter of a notice."""
+        """Queue a report to the router that this process has dropped `messages` messages.
+
+        The router adds them to its counter for the drop reason `notice`.
+        """
         self._dropped[notice] = min(self._dropped[notice] + messages, MAX_COUNT)
         self.wake()
 
     def confirm_heartbeat(self, milliseconds: int) -> None:
-        """Queue the confirmation of a new heartbeat interval."""
+        """Tell the router, in the next request, that this process now uses this heartbeat interval."""
         self._heartbeat_ms = milliseconds
         self.wake()
 
     def signal(self, sender: str, recipient: str, kind: pb.SignalKind) -> None:
-        """Queue a flow control signal."""
+        """Queue a flow control signal, such as pause or resume, from one Router thread to another."""
         self.add_signal(pb.Signal(sender=sender, recipient=recipient, kind=kind, ttl=CONTROL_TTL))
 
     def add_signal(self, signal: pb.Signal) -> None:
-        """Queue a signal that has further fields."""
+        """Queue a flow control signal that the caller has built, such as a deadlock probe."""
         self._signals.append(signal)
         self.wake()
 
     def received(self, parcel: pb.Parcel) -> None:
-        """Acknowledge a parcel. Consecutive parcels share one receipt."""
+        """Queue an acknowledgement that a batch of messages has arrived.
+
+        Consecutive batches from one sender share one acknowledgement.
+        """
         first, count, incarnation, flags = parcel.first, parcel.count, parcel.incarnation, parcel.flags
         prompt, flags = flags & PROMPT_RECEIPT, flags & CONFIRM
         self._received += count
@@ -175,7 +229,10 @@ class RequestBuffer:
             self.flush_receipts()
 
     def received_part(self, parcel: pb.Parcel, sequence: int) -> None:
-        """Acknowledge one message of a parcel that has `partial_receipts`. Consecutive ones share one receipt."""
+        """Queue an acknowledgement for a single message of a batch.
+
+        The sender must support such partial acknowledgements. Consecutive messages share one acknowledgement.
+        """
         part = self._part
         if part is not None and self._part_parcel is parcel and part.first + part.count == sequence:
             part.count += 1
@@ -186,14 +243,15 @@ class RequestBuffer:
         self.receipt(part)
 
     def receipt(self, receipt: pb.Receipt) -> None:
-        """Queue a receipt, to be sent immediately."""
+        """Queue a receipt, to be sent without delay. A receipt tells a sender the outcome of its messages."""
         self._receipts.append(receipt)
         self.flush_receipts()
 
     def settled(self, message: Message, failure: Failure | None, load: int = 0, part_of: int = 0) -> None:
-        """Report the outcome of a message that was received earlier. Consecutive equal outcomes share one receipt.
+        """Queue an acknowledgement (receipt) that reports that a message was handled, or why it failed.
 
-        `load` is the number of messages that a member of a group has yet to handle. See `Receipt.part_of`.
+        Consecutive messages with the same outcome share one acknowledgement. `load` is the number of messages that the
+        recipient, as a group member, has yet to handle. `part_of` is copied to the protobuf field `Receipt.part_of`.
         """
         head = message.head
         outcome = pb.OUTCOME_SHUTDOWN if failure else pb.OUTCOME_HANDLED
@@ -257,7 +315,11 @@ class RequestBuffer:
         return request
 
     def _add_control(self, request: pb.AttachRequest) -> bool:
-        """Add everything except freight and deregistrations. Return whether freight must wait for a later request."""
+        """Add the queued registrations, group changes, alarms and other control data to a request.
+
+        The caller adds the deregistrations separately. Return True if the queued messages must wait for a later
+        request, for example because some registrations did not fit into this one.
+        """
         if self._deaths:
             self._flush_requested = bool(self._receipts)
         # A reused name must be deregistered in an earlier request than the one that registers it again.
@@ -292,13 +354,13 @@ class RequestBuffer:
             self._flush_requested, self._deferred_since = bool(self._receipts), None
 
     def _due(self, now: float) -> bool:
-        """Return whether the pending receipts go into the current request."""
+        """Return whether the queued acknowledgements must be sent now, rather than wait to be batched with more."""
         if self._deferred_since is None:
             self._deferred_since = now
         return self._flush_requested or now - self._deferred_since >= RECEIPT_BATCH_SECONDS
 
     def _add_parcels(self, freight: pb.Freight, now: float) -> None:
-        """Add parcels from the ready outboxes, round robin."""
+        """Add message batches to a request from the outboxes that are ready, round robin."""
         parcels = freight.parcels
         nbytes, ready = 0, self._ready
         max_bytes = min(self.step_bytes, self._max_bytes) if self.step_bytes else self._max_bytes
@@ -329,7 +391,7 @@ class RequestBuffer:
 
 
 def _take_some(items: list[T]) -> list[T]:
-    """Remove and return as many items as one request may carry."""
+    """Remove and return the first `MAX_ITEMS` entries of a list, the most that one request may carry."""
     taken = items[:MAX_ITEMS]
     del items[:MAX_ITEMS]
     return taken

@@ -24,24 +24,36 @@ class ProcessSettings:
     flow: FlowSettings = field(default_factory=FlowSettings)
     """Flow control timers."""
     outbox: OutboxSettings = field(default_factory=OutboxSettings)
-    """Send window and retransmission timers, per recipient."""
+    """Limits on the unacknowledged messages to each recipient, and the timers for retransmitting them."""
     max_bytes: int = 64 * MEBIBYTE
     """Maximum unsent or unacknowledged bytes per recipient; `send` raises `SendBufferFullError` beyond that.
 
-    A sender that awaits `drain` never reaches this limit.
+    The limit is checked only while the send window is full. A sender that awaits `drain` therefore never gets the
+    error, unless it is allowed to send in order to break a deadlock.
     """
     request_bytes: int = MEBIBYTE
     """Target size in bytes of one gRPC request. A single message may exceed it."""
     backoff: BackoffSettings = field(default_factory=lambda: BackoffSettings(0.1, 2.0))
     """Delays between connection attempts. The router may ask for longer ones."""
     retry_timeout: float = 30.0
-    """Timeout for the first connection. After that, the process reconnects indefinitely."""
+    """Timeout for the first connection. After that, the process reconnects until it gets a permanent error."""
     shutdown_timeout: float = 10.0
-    """Shutdown timeout, applied first to queued messages and running handlers, and then to outstanding receipts."""
+    """Seconds allowed for each of the two steps of a shutdown.
+
+    First, the handlers finish their queued messages. Then the process waits until its sent messages have been
+    acknowledged or have failed.
+    """
     idle: float = 60.0
-    """Time after which the state of an idle recipient is discarded."""
+    """Seconds without a message to a recipient, after which the sender frees its send state for that recipient.
+
+    The state is kept while messages to that recipient are unacknowledged.
+    """
     prefetch: int = DEFAULT_PREFETCH
-    """Maximum unhandled messages that a thread gives to one member of a load-balanced group, and wants as a member."""
+    """The maximum number of unhandled load-balanced messages per group member.
+
+    A Router thread sends no more than this to any one member. As a member itself, it asks its senders for no more than
+    this.
+    """
     sockets: bool = True
     """Whether to attach over a Unix or TCP socket if the router offers one, which is faster than gRPC."""
 

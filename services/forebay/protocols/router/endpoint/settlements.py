@@ -1,4 +1,4 @@
-"""The recipient's record of messages whose senders wait until they are handled."""
+"""Tracks the received messages that a Router thread must still acknowledge or reject to their senders."""
 
 from dataclasses import dataclass, field
 from functools import partial
@@ -15,33 +15,48 @@ if TYPE_CHECKING:
     from forebay.protocols.router.confirmations import Settle
 
 StreamId = tuple[str, int]
-"""Sender and incarnation."""
+"""Identifies an ordered stream of messages by its sender's address and a number that the sender chose."""
 
 
 @dataclass(slots=True)
 class _OpenParcel:
-    """A parcel with unsettled messages."""
+    """A received batch of messages, some of which are not yet acknowledged or rejected."""
 
     envelope: pb.Parcel
-    """The parcel without its messages."""
+    """The header of the received batch, with its addresses and sequence numbers but without the messages."""
     unsettled: set[int]
     group: str
-    """The group from which the sender chose this thread, if any."""
+    """The group to which this batch was sent if it is load-balanced, or else an empty string."""
     reports_parts: bool
-    """Whether each message gets a partial receipt as soon as it is settled."""
+    """Whether the arrival or failure of each message is reported to the sender separately.
+
+    If False, it is reported once the whole batch is done. Messages with `Flag.CONFIRM` get their own confirmation in
+    either case.
+    """
     is_divided: bool = False
-    """Whether its sender keeps the later messages, whatever becomes of the earlier ones."""
+    """Whether the messages of this batch are acknowledged independently of each other.
+
+    The sender then keeps each message until that message is acknowledged, whatever happens to the earlier ones.
+    """
     may_have_copy: bool = False
-    """Whether the sender has retransmitted since. It would then take a refusal for an unknown outcome."""
+    """Whether the sender may have transmitted this load-balanced batch twice.
+
+    It is set when this or a later batch is resent. If the batch were then refused, the sender could not tell whether
+    the other copy was handled.
+    """
     failures: list[tuple[Message, Failure]] = field(default_factory=list)
-    """Without `reports_parts`, they are held until the parcel is complete, because their receipts would end it."""
+    """The failed messages of this batch, with their failures, that the sender has not been told about.
+
+    If the sender does not support acknowledgements for part of a batch, they are reported when the whole batch is done.
+    """
 
 
 class Settlements:
-    """The unsettled messages of one thread.
+    """Tracks the messages that an endpoint has received and must still acknowledge or reject.
 
-    With manual acknowledgement, these are all messages, and a parcel's receipt is withheld until they are settled.
-    Otherwise they are only those with `Flag.CONFIRM`.
+    With manual acknowledgement, all messages except broadcasts and replies are tracked, and a batch as a whole is
+    acknowledged to its sender only when all its messages are done. Otherwise, only the messages sent with
+    `Flag.CONFIRM` are tracked.
     """
 
     def __init__(self, outgoing: RequestBuffer, member: MemberLoad, *, manual: bool) -> None:
@@ -52,7 +67,10 @@ class Settlements:
         self._streams: dict[StreamId, dict[int, _OpenParcel]] = {}
 
     def track(self, parcel: pb.Parcel, messages: list[Message], *, reports_parts: bool = False) -> None:
-        """Record the messages of a parcel as unsettled. `reports_parts` needs the parcel's `partial_receipts`."""
+        """Record that the messages of a received batch must still be acknowledged or rejected.
+
+        With `reports_parts`, the sender is told the outcome of each message separately. The sender must support that.
+        """
         envelope = pb.Parcel(
             sender=parcel.sender,
             recipient=parcel.recipient,
@@ -69,7 +87,10 @@ class Settlements:
             self.open[message] = partial(self._settled, opened, message)
 
     def settle(self, message: Message, failure: Failure | None = None) -> bool:
-        """Report the outcome of a message to its sender. Return False if it is not unsettled."""
+        """Tell the sender of a received message that it was handled or, with `failure`, that it was rejected.
+
+        Return False if the message was not awaiting an acknowledgement.
+        """
         settle = self.open.pop(message, None)
         if settle is not None:
             settle(failure)
@@ -102,38 +123,54 @@ class Settlements:
             self._outgoing.received(envelope)
 
     def note_retransmission(self, parcel: pb.Parcel) -> None:
-        """Note that a parcel's sender suspects copies of it and of all its earlier messages."""
+        """Record that a sender has retransmitted a load-balanced batch.
+
+        That batch and the sender's earlier unacknowledged batches are marked as possibly having duplicates.
+        """
         if not parcel.group:
             return
         for first, opened in self._streams.get((parcel.sender, parcel.incarnation), {}).items():
             opened.may_have_copy |= first <= parcel.first
 
     def group_of(self, message: Message) -> str:
-        """Return the group of an unsettled load-balanced message, or else an empty string."""
+        """Return the group through which an unacknowledged message was load-balanced, or else ""."""
         opened = self._parcel_of(message)
         return opened.group if opened else ""
 
     def is_pushed(self, message: Message) -> bool:
-        """Return whether a message is unsettled, and has not passed a router."""
+        """Return whether an unacknowledged message was delivered directly by a sender in this process.
+
+        Returns False if the message came through a router or needs no acknowledgement.
+        """
         return message in self.open and self._parcel_of(message) is None
 
     def is_returnable(self, message: Message) -> bool:
-        """Return whether a message is load-balanced, and would go to another member if this one refused it."""
+        """Return whether `message` is load-balanced and can be returned to its sender for another member.
+
+        That is not possible if the message may have been retransmitted.
+        """
         opened = self._parcel_of(message)
         return opened is not None and bool(opened.group) and not opened.may_have_copy
 
     def is_retained(self, message: Message) -> bool:
-        """Return whether the sender would retransmit a direct message, but not the earlier ones of its parcel."""
+        """Return whether the sender would still retransmit `message` after its batch's earlier messages are done.
+
+        The result is True if `message` is the first of its batch, or if the batch's messages are acknowledged
+        independently. This applies only to messages that are not load-balanced.
+        """
         opened = self._parcel_of(message)
         return opened is not None and (opened.is_divided or message.sequence == opened.envelope.first)
 
     def is_divisible(self, message: Message) -> bool:
-        """Return whether a direct message can have a receipt that concerns no other."""
+        """Return whether `message` can be acknowledged separately from the other messages in its batch."""
         opened = self._parcel_of(message)
         return opened is not None and (opened.reports_parts or opened.envelope.count == 1)
 
     def divide(self, message: Message) -> None:
-        """Let the sender retain each message of a divisible parcel until that message is settled."""
+        """Acknowledge the messages in `message`'s batch independently from now on, if the sender supports it.
+
+        The sender then keeps each message, and can retransmit it, until that message is acknowledged.
+        """
         if opened := self._parcel_of(message):
             opened.is_divided = opened.reports_parts
 
@@ -144,15 +181,31 @@ class Settlements:
         return cast("partial[None]", settle).args[0] if is_remote else None
 
     def withholds(self, parcel: pb.Parcel) -> bool:
-        """Return whether the receipt of a parcel has to wait."""
+        """Return whether the sender of a batch must not be sent an acknowledgement yet.
+
+        That is the case in manual acknowledgement mode, until the program has acknowledged the batch's messages.
+        """
         return self.manual and parcel.first in self._streams.get((parcel.sender, parcel.incarnation), ())
 
     def first_withheld(self, probe: pb.Parcel) -> int:
-        """Return the number below which all parcels that precede a probe have had their receipts."""
+        """Return the sequence number below which all of a sender's messages can be acknowledged.
+
+        This answers `probe`, the sender's query about overdue acknowledgements. With manual acknowledgement, the result
+        stops at the oldest batch that the handler has not finished.
+        """
         parcels = self._streams.get((probe.sender, probe.incarnation), {}) if self.manual else {}
         return min([probe.first, *parcels])
 
     def first_unsettled(self, inquiry: pb.Parcel) -> int:
-        """Return the lowest unsettled sequence number in the range of an inquiry, or the end of that range."""
+        """Return the first sequence number, in a sender's queried range, that is still unacknowledged.
+
+        The range is from `inquiry.first` to `inquiry.floor`. If all its messages are acknowledged, return
+        `inquiry.floor`.
+        """
         parcels = self._streams.get((inquiry.sender, inquiry.incarnation), {}).values()
-        return min([inquiry.floor, *(each for opened in parcels for each in opened.unsettled if each >= inquiry.first)])
+        return min(
+            [
+                inquiry.floor,
+                *(sequence for opened in parcels for sequence in opened.unsettled if sequence >= inquiry.first),
+            ]
+        )

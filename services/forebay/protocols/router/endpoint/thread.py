@@ -1,6 +1,7 @@
-"""`Thread`: the interface through which a program uses a named endpoint.
+"""Defines `Thread`, the named endpoint through which a program sends and receives Router messages.
 
-Its base classes have the machinery, and `thread_state` has the table of its states.
+A Router thread is not an OS thread. Most of the implementation is in the base classes of `Thread`. The module
+`thread_state` describes its lifecycle states.
 """
 
 import asyncio
@@ -35,28 +36,33 @@ from forebay.protocols.router.skal import (
 from forebay.runtime.arguments import as_seconds
 
 MAX_DEADLINE_SECONDS = 1e9
-"""A request with a longer timeout has no deadline."""
+"""The request timeout in seconds at or above which a request is sent without any deadline."""
 
 
 class ThreadHost(SenderHost, Protocol):
-    """The part of `Process` that a thread uses."""
+    """The methods of `Process` that a Router thread (message endpoint) calls."""
 
     def join(self, thread: str, group: str, pattern: str) -> None:
         """Add a thread to a group."""
 
     def leave(self, thread: str, group: str) -> None:
-        """Remove a thread from a group."""
+        """Remove a Router thread from a group, so that it no longer receives the group's messages."""
 
     async def flushed(self, thread: Sender) -> None:
-        """Wait until every message of a thread has a receipt."""
+        """Wait until all messages that a Router thread has sent have been acknowledged or have failed."""
 
 
 class Thread(Sender):
-    """A named endpoint that sends and receives messages. Create it with `Process.thread`.
+    """A Router thread: a named endpoint that sends and receives messages. It is not an OS thread.
 
-    Call all methods on the event loop of the process. While a recipient is full or a send window is exhausted, the
-    thread handles no messages, but it still receives events. `send` never waits, so code that sends from outside a
-    handler must await `drain` regularly. Threads that wait for each other handle messages anyway.
+    Create it with `Process.thread`, and call all its methods on the event loop of that process.
+
+    The thread pauses while one of its recipients is full, or while too many of its messages to one recipient are
+    unacknowledged. A paused thread does not run its message handler, but it still receives events. If several paused
+    threads are waiting for each other, they handle messages anyway, to avoid a deadlock. A paused thread also handles a
+    message now and then if its full recipient has stalled.
+
+    `send` never waits, so code that sends from outside a handler must await `drain` regularly.
     """
 
     _process: ThreadHost
@@ -111,7 +117,9 @@ class Thread(Sender):
         balanced: bool = False,
         handled: bool = True,
     ) -> asyncio.Future[None]:
-        """Send a message like `send`, and return a future for its receipt. This also raises the errors of `send`.
+        """Send a message like `send`, and return a future that completes when its delivery is confirmed.
+
+        This method can raise the same errors as `send`.
 
         Args:
             recipient: `name`, or `name@domain` for another domain.
@@ -126,7 +134,8 @@ class Thread(Sender):
 
         Returns:
             A future that completes with the receipt, or fails with `DroppedError` or `OutcomeUnknownError`. It has no
-            timeout, and cancelling it does not withdraw the message.
+            timeout, except that a multicast eventually fails if no router confirms it. Cancelling the future does not
+            withdraw the message.
         """
         outcome: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         flags = int(flags) & ~NOTIFY_DROP
@@ -240,7 +249,7 @@ class Thread(Sender):
                 balancer.withdraw(message_id[1])
 
     def reply(self, request: Message, name: str, body: bytes = b"", fields: Fields | None = None) -> None:
-        """Reply to a request. This also raises the errors of `send`.
+        """Send the reply to a request. This method can also raise the same errors as `send`.
 
         The reply is discarded if the sender has stopped waiting.
 
@@ -260,7 +269,9 @@ class Thread(Sender):
             raise NotARequestError(f"{request} is not a request: use send instead of reply")
 
     def ack(self, message: Message) -> None:
-        """Report a message as handled. Needed only with `manual_ack`; it has no effect on a settled message.
+        """Acknowledge a message, which tells its sender that it was handled.
+
+        This is needed only with `manual_ack`. It has no effect on a message that was already acknowledged or rejected.
 
         Args:
             message: A message that the handler received.
@@ -268,10 +279,11 @@ class Thread(Sender):
         self.settlements.settle(message)
 
     def reject(self, message: Message, reason: str = "") -> None:
-        """Report a message as not handled, with the notice `skal-drop-rejected`.
+        """Reject a message, which tells its sender that it was not handled.
 
-        This has an effect on unsettled messages: all with `manual_ack`, otherwise those with `Flag.CONFIRM` while their
-        handler runs.
+        The sender gets the drop notice `skal-drop-rejected`. With `manual_ack`, any message except a multicast can be
+        rejected until it is acknowledged. Without it, the call has an effect only on a message sent with
+        `Flag.CONFIRM`, and only while the handler for that message is running.
 
         Args:
             message: A message that the handler received.
@@ -280,9 +292,13 @@ class Thread(Sender):
         self.settlements.settle(message, Failure(DROP_REJECTED, reason[:MAX_REASON_LENGTH]))
 
     async def drain(self, *, until_room: bool = False) -> None:
-        """Wait until no recipient is full and no send window is exhausted, or until a full recipient stalls.
+        """Wait until this Router thread may send again without overloading a recipient.
 
-        It lets other tasks run: at each call, or in a tight loop of `send` at least every two milliseconds.
+        That is when no recipient's queue is full, and no recipient has too many unacknowledged messages. By default,
+        the call also returns if a full recipient has stopped making progress.
+
+        Normally, each call also yields to the event loop, so that other tasks can run. In a tight loop that sends
+        through a router, it yields less often, but at least every two milliseconds.
 
         Args:
             until_room: Keep this thread paused even if the recipient stalls, so that a timeout around the call fires.
@@ -343,11 +359,17 @@ class Thread(Sender):
     # Shutdown.
 
     def stop(self) -> None:
-        """End the thread after the current message. Queued messages are dropped, and their senders are notified."""
+        """End the thread after the current message.
+
+        Queued messages are dropped. Except for multicasts, their senders are notified if they asked for the outcome.
+        """
         self.advance(STOPPED)
 
     async def end(self) -> None:
-        """Stop the thread, and wait until it has ended and all its messages have receipts."""
+        """Stop this Router thread, and wait until it has ended.
+
+        This also waits until all messages that it has sent have been acknowledged or have failed.
+        """
         self.stop()
         await self._end_signal.wait()
         await self._process.flushed(self)

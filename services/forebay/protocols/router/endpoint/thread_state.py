@@ -1,29 +1,33 @@
-"""The states of a thread, and what each accepts.
+"""The lifecycle states of a Router thread (a named message endpoint), and what each state accepts.
 
-| State     | Entered by                          | Accepts                          | Handler          | Events      |
-|-----------|-------------------------------------|----------------------------------|------------------|-------------|
-| RUNNING   | registration                        | everything                       | runs             | delivered   |
-| MOVING    | the stop of a subscriber's router   | everything                       | runs             | delivered   |
-| DRAINING  | a subscriber's request to drain,    | all but jobs and direct messages | runs             | delivered   |
-|           | `draining = True`, or               |                                  |                  |             |
-|           | the end of MOVING without a name    |                                  |                  |             |
-| LEAVING   | the end of MOVING with a name       | all but jobs                     | runs             | delivered   |
-| FINISHING | the end of the process's block, or  | replies, copies, local messages  | runs             | delivered   |
-|           | `ending = True`                     |                                  |                  |             |
-| STOPPED   | `stop`, idleness of all, a timeout  | replies                          | ends its message | kept        |
-| ENDED     | the end of the handler              | replies, which it discards       | none             | last report |
+- RUNNING: The thread is registered, and accepts all messages.
+- MOVING: The thread serves a `Subscribe` stream, and its router is shutting down. The stream stays open because an
+  earlier delivery is unacknowledged; see `forebay.router.gateway.move`. The thread still accepts all messages. The
+  subscriber can end this state early by asking to drain its stream.
+- DRAINING: The thread refuses new load-balanced messages, and new messages that other processes address to its name.
+  It still accepts replies. It enters this state when its subscriber asks to drain, when `draining` is set to True, or
+  after MOVING if the subscriber has no name of its own.
+- LEAVING: This follows MOVING if the subscriber has a name of its own. The thread refuses load-balanced messages. It
+  accepts messages addressed to its name, because a refusal would drop them. They wait for the next subscription.
+- FINISHING: The program has left the process's `async with` block, or `ending` was set to True. The thread accepts only
+  replies, retransmissions and messages from its own process.
+- STOPPED: `stop` was called, or the shutdown has timed out, or all threads of the process have become idle during the
+  shutdown. The handler finishes its current message. The thread accepts only replies, and keeps its events for later.
+- ENDED: The handler has ended. Replies are discarded, and the remaining events are reported one last time. Queued
+  messages, except multicasts, are reported to their senders as dropped.
 
-A thread can skip states. It never returns to an earlier one, except that `draining = False` undoes `draining = True`.
-It can send until it has ENDED, at which point its queued messages are reported to their senders as dropped.
+Before STOPPED, the handler runs and events are delivered. A thread can send in every state before ENDED. It can skip
+states, but never returns to an earlier one, except that `draining = False` undoes `draining = True`.
 
-- A subscriber is MOVING while an earlier delivery keeps its stream open; see `forebay.router.gateway.move`. Its request
-  to drain ends MOVING. With a name, it is then LEAVING, and still accepts direct messages, because a refusal would drop
-  them. They wait for its next subscription.
-- All threads of a process are FINISHING at once, and then stop together, so that none works for another that has gone.
-  Each first returns the queued messages that other processes still hold. A job or a multicast from its own process
-  counts as a local message, but a job goes to a member in another process if there is one. It refuses a local message
-  that closes a cycle; see `upstream`. Without a handler, it accepts only replies, and sends local messages only for a
-  handler, or for a handler's task while that thread has messages to acknowledge.
+When a process shuts down, all its threads enter FINISHING at once and later stop together, so that no thread produces
+work for a thread that has already stopped. These rules apply in FINISHING:
+
+- A thread first hands back the queued messages that their senders in other processes are still keeping.
+- Load-balanced messages and multicasts from the thread's own process are still accepted. However, a load-balanced
+  message goes to a group member in another process if there is one.
+- A thread refuses a message that it has caused itself, which breaks message loops; see `upstream`.
+- A thread without a handler accepts only replies. It may send to its own process only when it is used by another
+  thread's handler, or by a task of that handler while that other thread has messages to acknowledge.
 """
 
 from enum import Enum, IntEnum, auto
@@ -33,7 +37,7 @@ from forebay.protocols.router import flags
 
 
 class ThreadState(IntEnum):
-    """How far a thread has advanced toward its end."""
+    """The lifecycle states of a Router thread (message endpoint), in order from running to ended."""
 
     RUNNING = auto()
     MOVING = auto()
@@ -49,17 +53,24 @@ RUNNING, MOVING, DRAINING, LEAVING, FINISHING, STOPPED, ENDED = ThreadState
 
 
 class Arrival(Enum):
-    """The kinds of messages that a state can accept."""
+    """The categories of incoming messages. Each lifecycle state of an endpoint accepts a set of them."""
 
     DIRECT = auto()
-    """A new message from another process to the thread's name."""
+    """A message that another process has addressed to this Router thread by name. Retransmissions do not count."""
     JOB = auto()
-    """A new load-balanced message."""
+    """A message to a group that load balancing has assigned to this member. Retransmissions do not count."""
     BROADCAST = auto()
     LOCAL = auto()
-    """A message from a thread of the same process. While that is finishing, this includes its jobs and multicasts."""
+    """A message from an endpoint of the same process, which may be the recipient itself.
+
+    During a shutdown, this also covers the load-balanced messages and multicasts that the process sends to itself.
+    """
     COPY = auto()
-    """A retransmission. Its refusal would leave the sender with an unknown outcome."""
+    """A retransmitted message.
+
+    An endpoint that is shutting down accepts it for as long as it still handles messages. A refusal would not tell the
+    sender whether the original transmission was handled.
+    """
     REPLY = auto()
 
 
@@ -76,7 +87,7 @@ ACCEPTED = {
 
 
 def arrival_of(parcel: pb.Parcel) -> Arrival:
-    """Return the kind of the messages in a parcel for one thread."""
+    """Return what kind of arrival a batch of messages for one thread is, such as direct or load-balanced."""
     if parcel.flags & flags.REPLY:
         return Arrival.REPLY
     if parcel.flags & flags.RETRANSMITTED:

@@ -6,13 +6,16 @@ from forebay.protocols.router.events import Undelivered
 from forebay.util.library_log import LibraryLogger
 
 LOG_SECONDS = 10.0
-"""Minimum time between two entries of a running process."""
+"""The minimum seconds between two log entries about failed messages while a process is running."""
 
 log = LibraryLogger(__name__)
 
 
 class UnheardFailures:
-    """Counts the failures in one process. Each entry has their number since the last one, and names the latest."""
+    """Logs the sent messages that failed without any `on_event` callback being told.
+
+    The failures are counted, and each log entry gives their number and describes the latest failure.
+    """
 
     def __init__(self) -> None:
         self._count = 0
@@ -25,13 +28,13 @@ class UnheardFailures:
         self._latest = event
 
     def tick(self, now: float) -> None:
-        """Log the failures, unless the last entry is recent."""
+        """Log the failures counted so far, unless the previous log entry is less than `LOG_SECONDS` old."""
         if self._count and now >= self._next_entry:
             self._next_entry = now + LOG_SECONDS
             self.flush()
 
     def flush(self) -> None:
-        """Log the failures that have no entry yet."""
+        """Log one warning for the sent messages that have failed since the previous warning, if there are any."""
         if not self._count:
             return
         event = self._latest

@@ -1,6 +1,8 @@
-"""The upstream of a message: the threads of a finishing process whose work has led to it.
+"""Breaks message loops between the endpoints of a process while that process shuts down.
 
-A thread refuses a message in whose upstream it is. So a pipeline finishes, although a cycle never would.
+Each message carries its "upstream": the set of endpoints whose handlers led to it being sent. An endpoint refuses a
+message if it is itself in that set. A pipeline such as A to B to C can therefore finish its work, while a loop such as
+A to B to A, which might never finish, is stopped.
 """
 
 from contextvars import ContextVar
@@ -9,7 +11,16 @@ from typing import TypeAlias
 Upstream: TypeAlias = frozenset[object]
 NO_UPSTREAM: Upstream = frozenset()
 REMINDER = object()
-"""In the upstream once a thread has accepted a message to itself from a timer or a task. It takes no second."""
+"""A marker that lets an endpoint send itself one message during shutdown, such as from a flush timer.
+
+Normally an endpoint refuses any message that it has caused itself. One with manual acknowledgement accepts a message
+from its own timer or task, and this marker is added to that message's set of causes. A message whose causes already
+include the marker gets no such exception, so the endpoint cannot loop.
+"""
 
 CURRENT_UPSTREAM: ContextVar[Upstream] = ContextVar("forebay_router_upstream", default=NO_UPSTREAM)
-"""The upstream of what a finishing handler sends. The tasks and callbacks that it starts inherit the value."""
+"""During shutdown, the endpoints of this process whose handlers led to the message being handled.
+
+An endpoint in this set refuses what the current handler sends, which breaks message loops. Tasks and callbacks that the
+handler starts inherit the value.
+"""

@@ -1,12 +1,23 @@
-"""Finds out whether the recipients of a paused thread are working, or are waiting for that thread in turn.
+"""Detects deadlocks among Router threads (message endpoints) that wait for each other's full queues.
 
-A paused thread regularly sends a probe to each thread that it waits for. That thread answers, and passes the probe on
-to the threads that it waits for itself. A probe that returns to its origin has found a cycle, and lets it go on.
+A paused thread regularly sends a probe to each recipient that it is waiting for. The recipient answers that it is
+working, and forwards the probe to the threads that it is waiting for in turn. If a probe returns to the thread that
+sent it, there is a cycle, and that thread is allowed to handle messages again.
 
-- The first probe of a wait always passes, so each thread of a cycle finds out whether its handler adds to a full queue.
-- A later probe stops at a thread that goes on or has yet to try, because the cycle may end without growing a queue.
-- It also stops at a thread with a fuller queue. If every handler adds to a full queue, the fullest thus goes on.
-- A thread whose reply a handler awaits counts as at least as full as that handler's thread, which cannot go on itself.
+These rules decide which thread of a cycle continues:
+
+- Until a paused thread has been allowed to continue once, its probes are always forwarded. Every thread in the cycle
+  thus gets one try, which shows whether its handler sends to a full queue.
+- Later probes are not forwarded by a thread that is continuing or has not had its try. That thread may resolve the
+  deadlock without making any queue longer.
+- Later probes are also not forwarded by a thread whose queue is fuller than that of the probe's sender. So if every
+  handler sends to a full queue, the thread with the fullest queue continues.
+- If the handler of thread A is awaiting a reply from thread B, then B counts as at least as full as A, because A cannot
+  continue before B does.
+
+There are two exceptions to the rules for later probes. A thread forwards a probe that comes from a sender which it
+keeps paused because that sender is outside its deadlock (`FlowGate.holds_back`). It also forwards probes to the threads
+that its running handler is awaiting.
 """
 
 from typing import Protocol
@@ -19,35 +30,44 @@ from forebay.protocols.router.flow_control import DEFAULT_HANDLER_LIMIT
 from forebay.protocols.router.skal import ALARM_BLOCK_LIMIT, CONTROL_TTL
 
 PROBE_TTL = 255
-"""Threads and routers that a probe may pass, which limits the length of a cycle that it can find."""
+"""Number of threads and routers that a probe may pass, which limits the length of a cycle that it can find."""
 ALLOWED_WAIT = 0
-"""The ID of every wait that does not hold the handler at present."""
+"""A value for a deadlock probe's `wait` field, which normally identifies why its sender is paused.
+
+It means that the sender has a full recipient, but is currently allowed to run its handler anyway.
+"""
 
 
 class ProbeHost(ThreadHost, Protocol):
-    """The part of a process that its probes use."""
+    """The part of a process that its deadlock probes use."""
 
     def local(self, address: str) -> Thread | None:
-        """Return the thread of this process that has the address, if any."""
+        """Return the Router thread with this address if it runs in this process, or else None."""
 
     def send_signal(self, signal: pb.Signal) -> None:
         """Send a signal to a thread of this or another process."""
 
 
 class WaitProbes:
-    """Sends, answers and forwards the probes of one process's threads."""
+    """Sends and handles the probes that detect deadlocks among named threads (message endpoints)."""
 
     def __init__(self, process: ProbeHost) -> None:
         self._process = process
         self._forwarded: dict[tuple[object, ...], dict[str, bool]] = {}
-        """The `_next_hops` of the probes since the last tick. Probes that arrive by many paths would multiply."""
+        """For each deadlock probe seen since the last timer tick, the Router threads to which it was forwarded.
+
+        This keeps a probe from multiplying when it arrives along several paths.
+        """
 
     def tick(self) -> None:
-        """Forget which probes were forwarded."""
+        """Clear the record of forwarded deadlock probes, so that they can be forwarded again.
+
+        Call this periodically.
+        """
         self._forwarded.clear()
 
     def start(self, thread: Mailbox) -> None:
-        """Send a probe to every thread that a paused thread is waiting for."""
+        """Send a deadlock probe to every thread that a paused thread is waiting for."""
         for wait in thread.gate.waits.values():
             probe = pb.WaitProbe(origin=thread.address, round=thread.gate.round, wait=ALLOWED_WAIT)
             if not wait.allowance:
@@ -58,7 +78,11 @@ class WaitProbes:
                 self._send(thread, address, probe, PROBE_TTL, awaits_handler=awaits_handler)
 
     def received(self, thread: Thread, signal: pb.Signal) -> None:
-        """Handle a probe for a thread."""
+        """Handle a deadlock probe that a Router thread has received.
+
+        A probe follows a chain of threads that wait for each other. This answers it, forwards it, or finds that it has
+        completed a cycle.
+        """
         sender, probe = signal.sender, signal.probe
         if sender == probe.origin and thread.has_handler:
             self._answer(thread, sender)
@@ -71,7 +95,10 @@ class WaitProbes:
             self._forward(thread, signal)
 
     def _answer(self, thread: Thread, sender: str) -> None:
-        """Tell a sender for how long a thread has finished no message, unless its handler has exceeded its limit."""
+        """Tell a paused sender that this named thread is still working, and how long it has been stalled.
+
+        No answer is sent if the handler has exceeded its time limit.
+        """
         gate, now = thread.gate, self._process.clock.monotonic()
         started = thread.turn.started if thread.turn and not gate.held else now
         handler_limit = self._process.settings.flow.handler_limit
@@ -85,7 +112,11 @@ class WaitProbes:
         self._process.send_signal(answer)
 
     def _forward(self, thread: Thread, signal: pb.Signal) -> None:
-        """Pass on the first probe of each origin and round. Further probes only return to their origin."""
+        """Forward a deadlock probe to the endpoints that `thread` is waiting for.
+
+        The same probe can arrive again by another path. It is then forwarded only to the endpoint that started it, and
+        only if `thread` is waiting for that endpoint.
+        """
         probe, ttl = signal.probe, signal.ttl - 1
         # Probes that take different paths count separately, so that one kind cannot hide the cycle of another.
         kind = (probe.wait == ALLOWED_WAIT, probe.has_producer, thread.gate.holds_back(signal.sender))
@@ -111,7 +142,10 @@ def _fill(thread: Mailbox) -> float:
 
 
 def _returned(thread: Thread, sender: str, probe: pb.WaitProbe) -> None:
-    """Handle a probe that has come back to its origin through `sender`."""
+    """Handle a deadlock that a probe has found by returning to the Router thread that sent it.
+
+    `sender` is the last thread in the cycle, which forwarded the probe.
+    """
     gate = thread.gate
     if gate.cycle_senders and not probe.has_producer:
         gate.cycle_senders.add(sender)
@@ -123,13 +157,19 @@ def _returned(thread: Thread, sender: str, probe: pb.WaitProbe) -> None:
 
 
 def _awaited(wait: Wait) -> dict[str, bool]:
-    """Return the threads that can end a wait, each with the `awaits_handler` of a probe to it."""
+    """Return the addresses of the endpoints that a paused sender is waiting for.
+
+    Each address maps to True if the sender can resume only after that endpoint's handler has run.
+    """
     cause = wait.cause
     return {cause: False} if isinstance(cause, str) else dict.fromkeys(cause.threads(), cause.awaits_handler)
 
 
 def _next_hops(thread: Thread, signal: pb.Signal) -> dict[str, bool]:
-    """Return the threads to which a thread passes a probe, each with the probe's `awaits_handler`."""
+    """Return the addresses of the endpoints to which `thread` must forward a deadlock probe.
+
+    Each address maps to True if `thread` is waiting for that endpoint's handler to run.
+    """
     probe, gate = signal.probe, thread.gate
     hops: dict[str, bool] = {}
     # A sender that is held back waits for all waits of this thread, however many messages the thread handles.
@@ -148,5 +188,5 @@ def _next_hops(thread: Thread, signal: pb.Signal) -> dict[str, bool]:
 
 
 def _holds_up(thread: Thread, sender: str) -> bool:
-    """Return whether a thread has to handle messages before a paused sender gets its xon or its receipts."""
+    """Return whether `thread` has to work through its queue before the paused `sender` can resume."""
     return not thread.admits(sender) or (thread.settlements.manual and len(thread.queue) > 0)
