@@ -1,8 +1,8 @@
-"""The router's table of active alarms, with change notifications.
+"""The router's table of active alarms, which notifies watchers of every change.
 
-Each change has a revision that exceeds the last known one, and the latest change wins at every router. A cleared alarm
-is remembered, so that a peer that has missed its end cannot raise it again. A change without a revision, such as one
-from release 0.7.0, always applies.
+Routers replicate alarms to each other. Each change of an alarm gets a revision number above the last known revision,
+and every router keeps the change with the highest revision. A cleared alarm is remembered, so that a router that missed
+the clearing cannot raise it again. A change without a revision, as sent by release 0.7.0, is always applied.
 """
 
 from collections import OrderedDict
@@ -16,24 +16,30 @@ from forebay.runtime.clock import Clock, wall_ms
 from forebay.runtime.errors import NotFoundError, Resource
 
 MAX_ALARMS = 10_000
-"""Active alarms above which the oldest is dropped. As many cleared ones are remembered."""
+"""Maximum number of active alarms, above which the oldest is dropped. As many cleared ones are remembered."""
 
 Key = tuple[str, str]
-"""Name and origin."""
+"""The key of an alarm: its name and the thread or router that raised it."""
 Watcher = Callable[[pb.Alarm], None]
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class AlarmBoard:
-    """Active alarms, by name and origin."""
+    """The router's table of active alarms, which report problems to operators.
+
+    An alarm is identified by its name and by the Router thread or router that raised it.
+    """
 
     def __init__(self, clock: Clock, router: str = "") -> None:
-        """`router` is the name of this router."""
+        """Create an empty table of alarms for the router named `router`."""
         self._clock = clock
         self._router = router
         self.clock_lead_ms: Callable[[], int] = lambda: 0
-        """Returns how far the domain's most advanced clock is ahead of this router's."""
+        """A callback that returns how many milliseconds this router's clock is behind its peer routers.
+
+        It compares with the peer whose clock is furthest ahead.
+        """
         self._on: OrderedDict[Key, pb.Alarm] = OrderedDict()
         self._off: OrderedDict[Key, pb.Alarm] = OrderedDict()
         self._watchers: set[Watcher] = set()
@@ -60,14 +66,21 @@ class AlarmBoard:
         self._raise(changed)
 
     def is_news(self, alarm: pb.Alarm) -> bool:
-        """Return whether a peer's change is later than all that are known."""
+        """Return whether an alarm update from another router is newer than what this router knows about that alarm.
+
+        An update without a revision counts as newer if it differs from the known state.
+        """
         known = self._latest((alarm.name, alarm.origin))
         if known is None or not alarm.revision:
             return alarm != known
         return _rank(alarm) > _rank(known)
 
     def merge(self, alarm: pb.Alarm) -> pb.Alarm | None:
-        """Apply a peer's change. If a later one is known, return that instead, because the peer has missed it."""
+        """Raise or clear an alarm according to an update from another router.
+
+        If this router knows a newer state of the alarm, it ignores the update and returns that state, which the other
+        router has missed. An update from release 0.7.0 has no revision of its own, so it is applied regardless.
+        """
         key = (alarm.name, alarm.origin)
         if alarm.router and not alarm.on:
             # Release 0.7.0 clears an alarm with its `revision` and `router` unchanged. Those belong to the raise.
@@ -86,7 +99,12 @@ class AlarmBoard:
         return self._on.get(key) or self._off.get(key)
 
     def _next_revision(self, key: Key) -> int:
-        """Return at least the domain's time in milliseconds, which orders changes that a peer has not heard of."""
+        """Return the revision number for a new change of an alarm, which exceeds its last known revision.
+
+        The number is also at least the current time in milliseconds, by the most advanced clock among the domain's
+        routers. Changes are therefore ordered correctly even if the routers that made them did not know of each other's
+        change.
+        """
         now_ms = wall_ms(self._clock) + self.clock_lead_ms()
         known = self._latest(key)
         return max(now_ms, known.revision + 1 if known else 1)
@@ -105,7 +123,10 @@ class AlarmBoard:
         self._notify(alarm)
 
     def _stamp(self, alarm: pb.Alarm, known: pb.Alarm | None) -> None:
-        """Set the alarm's time. An alarm that is raised again keeps its original time."""
+        """Set the timestamp of `alarm` to the current time.
+
+        If the alarm is already active (`known`), keep the time at which it was first raised instead.
+        """
         if known:
             alarm.time.CopyFrom(known.time)
         else:
@@ -128,7 +149,11 @@ class AlarmBoard:
             self._clear(key, self._next_revision(key))
 
     def forget(self, name: str, origin: str) -> None:
-        """Clear an alarm whose origin is out of reach. A peer at which it is still active can raise it again."""
+        """Clear an alarm without recording a revision, because whatever raised it can no longer be reached from here.
+
+        Watchers are notified as usual, so the linked peers clear it too. If the alarm is still active on another
+        router, that router can send it here again.
+        """
         self._clear((name, origin), 0)
 
     def _clear(self, key: Key, revision: int) -> None:
@@ -147,7 +172,7 @@ class AlarmBoard:
             watcher(alarm)
 
     def watch(self, watcher: Watcher) -> None:
-        """Call `watcher` on every change."""
+        """Register `watcher`, to be called whenever an alarm is raised, updated or cleared."""
         self._watchers.add(watcher)
 
     @contextmanager
@@ -167,7 +192,7 @@ def _copy(alarm: pb.Alarm) -> pb.Alarm:
 
 
 def _rank(alarm: pb.Alarm) -> tuple[int, bool, str]:
-    """Order changes alike at all routers."""
+    """Return a sort key that orders the changes of an alarm in the same way at all routers."""
     return alarm.revision, not alarm.on, alarm.comment if alarm.on else ""
 
 

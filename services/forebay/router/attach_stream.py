@@ -23,12 +23,12 @@ class AttachStream:
         self._processes = processes
         self._wakeup = asyncio.Event()
         self._taken = asyncio.Event()
-        """Set whenever a response is taken for writing."""
+        """An event that is set whenever a response leaves the output queue to be written to the client process."""
         self._ended = False
         attachment.outlet.wake = attachment.on_close = self._wakeup.set
 
     def end(self) -> None:
-        """End the stream, because the router is shutting down."""
+        """End the stream to the client process, because the router is shutting down."""
         self._ended = True
         self._wakeup.set()
 
@@ -78,7 +78,10 @@ class AttachStream:
         return not (self._ended or self._attachment.over)
 
     def _take(self) -> Sequence[pb.AttachResponse]:
-        """Return the next response, split and announced if it is large; nothing if there is none."""
+        """Return the next response for the client process as a sequence of messages, empty if none.
+
+        A large response is split, and each part that may take long to arrive is preceded by its size.
+        """
         if (response := self._attachment.take()) is None:
             return ()
         self._taken.set()
@@ -93,7 +96,10 @@ class AttachStream:
         return responses
 
     def _accept(self, request: pb.AttachRequest) -> bool:
-        """Handle a request, unless `_read` has to stop or wait."""
+        """Try to handle a client's request immediately, and return whether it was handled.
+
+        The request is not handled if the client's connection has ended, or if the client has too many unread responses.
+        """
         if self._attachment.over or self._attachment.backlogged:
             return False
         self._attachment.handle(request)

@@ -1,4 +1,4 @@
-"""The router's state for one attached process: its threads, its requests and its pending responses."""
+"""The router's state for one connected client process: its named threads, requests and responses."""
 
 import secrets
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -38,16 +38,25 @@ _SENDER, _RECIPIENT = attrgetter("sender"), attrgetter("recipient")
 LINK_CLOSED = "link closed"
 NO_HEARTBEAT = "no heartbeat"
 MAX_OBITUARY_THREADS = 5000
-"""Threads per crash notice, which keeps it within gRPC's default limit."""
+"""Maximum number of Router threads that one crash notice lists.
+
+A longer list is split into several notices, so that each fits into gRPC's default message size limit.
+"""
 HEARTBEAT_DUE = 0.75
-"""Part of the interval after which a heartbeat is sent, which leaves the rest for the delay until the next check."""
+"""Fraction of the heartbeat interval after which a heartbeat is sent.
+
+The rest covers the delay until the next check.
+"""
 
 
 class Attachment:
-    """One attached process. It does no I/O: `AttachStream` passes requests in and takes responses out."""
+    """The router's side of one connected client process.
+
+    It does no I/O: `AttachStream` passes requests in and takes responses out.
+    """
 
     def __init__(self, switch: Switch, hello: pb.Hello, principals: Sequence[str]) -> None:
-        """`principals` are the names in the process's certificate; empty without TLS."""
+        """Attach the process that sent `hello`. `principals` are the names in its certificate; empty without TLS."""
         self.process = hello.process
         self.incarnation = hello.incarnation
         self.principals = tuple(principals)
@@ -55,30 +64,42 @@ class Attachment:
         # An earlier crash happened before the process started, or another router has reported it.
         self.outlet.crashes_since = switch.clock.monotonic()
         self.threads: dict[str, int] = {}
-        """Incarnations by thread name."""
+        """The client process's registered Router threads, as a map from name to unique ID (incarnation)."""
         self.since_ms = wall_ms(switch.clock)
         self.last_heard = switch.clock.monotonic()
-        """Monotonic time of the last request, or by which an announced one should have arrived."""
+        """The monotonic time at which the client last showed that it is alive, for the heartbeat timeout.
+
+        When the client announces a large request, this is moved into the future by the time allowed for the transfer.
+        """
         self.terms = switch.settings.heartbeat_terms
         """The heartbeat settings that the process was last sent."""
         self.interval = self.terms.interval
-        """The heartbeat interval that the process is known to use. Older processes never change theirs."""
+        """The heartbeat interval that the client process is known to use.
+
+        A client of an older release keeps its first interval even if the router's setting changes.
+        """
         self.transport = ""
-        """The kind of its connection; empty for a process inside the router."""
+        """The kind of connection that the client process uses, or "" if the process runs inside the router."""
         self.on_close: Callable[[], None] = lambda: None
         self.monitored = True
-        """False for a process inside the router, which needs no heartbeats."""
+        """Whether the client process must send heartbeats.
+
+        It is False for a client that runs inside the router itself.
+        """
         self.over = False
-        """Whether the process has left, crashed or attached again."""
+        """Whether this connection has ended, because the client process has left, crashed or reconnected."""
         self.left = False
         """Whether the process has left cleanly."""
         self._switch = switch
         self._domain = switch.settings.domain
         self._role: RoleFilter | None = None
         self._joined: set[tuple[str, str]] = set()
-        """(group, thread) pairs."""
+        """The process's group memberships, as (group, thread) pairs."""
         self._rejoining: list[pb.Membership] = []
-        """The first memberships of a returning process that needs several requests for them."""
+        """The group memberships that a reconnecting client process has sent so far.
+
+        They are collected here when the complete list takes several requests.
+        """
         self._registrations: list[pb.Registration] = []
         self._holds_broadcasts = switch.has_spill
         self._awaits_stop = hello.confirms_stop
@@ -122,7 +143,11 @@ class Attachment:
             self._birth(birth)
 
     def _memberships(self, memberships: Sequence[pb.Membership]) -> None:
-        """Apply changes of membership. A process rejoins at once, because one replay has to serve all its threads."""
+        """Apply the client's requests to join and leave groups.
+
+        A client that has reconnected may need several requests to restore all its memberships. These are collected and
+        applied together, because the broadcasts that the client missed are replayed only once for all its endpoints.
+        """
         switch = self._switch
         changes = [*self._rejoining, *memberships]
         may_continue = len(memberships) == MAX_ITEMS and memberships[-1].rejoin
@@ -130,7 +155,7 @@ class Attachment:
             self._rejoining = changes
             return
         self._rejoining = []
-        rejoined = {each.group for each in changes if each.rejoin and not self._has_members(each.group)}
+        rejoined = {change.group for change in changes if change.rejoin and not self._has_members(change.group)}
         for membership in changes:
             self._membership(membership)
         for group in filter(self._has_members, rejoined):
@@ -156,7 +181,10 @@ class Attachment:
         self.close()
 
     def request_stop(self) -> None:
-        """Ask the process to send nothing more, if it understands that."""
+        """Ask the client process to stop sending, because the router is shutting down.
+
+        Nothing is sent to a client that does not support this request.
+        """
         if self._awaits_stop:
             self._stop_due = self._beat = True
             self.outlet.wake()
@@ -166,7 +194,11 @@ class Attachment:
 
     @property
     def is_quiet(self) -> bool:
-        """Whether nothing is known to be on its way to or from the process, after `request_stop`."""
+        """Whether a stopping router can close this connection without losing traffic.
+
+        That is assumed if the connection has ended, or if the in-memory output queue is empty and the router is not
+        waiting for the client to stop sending. Spilled messages and buffered broadcasts are not considered.
+        """
         return self.over or (self.outlet.is_empty and not self._awaits_stop)
 
     def _heartbeat_confirmed(self, milliseconds: int) -> None:
@@ -241,21 +273,31 @@ class Attachment:
         self._revoke({name: self._denied(name) for name in revoked})
 
     def restrict(self, denied: frozenset[str]) -> None:
-        """Set the parts of `Attach` that the process may not use, and remove the members of groups if it must."""
+        """Set the operations, such as sending or receiving, that the client process's role denies.
+
+        If it may not receive, its named threads that have joined groups are removed.
+        """
         if denied == (self._role.denied if self._role else frozenset()):
             return
         self._role = RoleFilter(self._switch, self.process, self.principals, denied) if denied else None
         self._refuses_members({thread for _, thread in self._joined if thread in self.threads})
 
     def _refuses_members(self, threads: Iterable[str]) -> bool:
-        """Return whether the process may not join groups, and if so, remove these threads: a join has no answer."""
+        """Return whether the access role of the client process forbids it to join groups.
+
+        If so, the Router threads in `threads` are unregistered, because the protocol has no way to refuse only the
+        join.
+        """
         if self._role is None or self._role.may_receive:
             return False
         self._revoke({name: self._role.refuse("join groups", RECEIVER) for name in threads})
         return True
 
     def _revoke(self, problems: Mapping[str, str]) -> None:
-        """Remove threads, and tell the process why, given the problem of each."""
+        """Unregister some of this client's endpoints, and tell the client why.
+
+        `problems` maps each endpoint's name to the reason.
+        """
         self._switch.unknown_recipients.ended(problems)
         for name, problem in problems.items():
             self._switch.remove_thread(name, self.outlet)
@@ -275,7 +317,10 @@ class Attachment:
         self.outlet.wake()
 
     def evict(self, name: str, problem: str) -> None:
-        """Remove a thread because an older one of its name runs at another router."""
+        """Unregister this client's endpoint `name`, because another router registered the same name earlier.
+
+        `problem` is the explanation that is sent to the client.
+        """
         incarnation = self.threads.pop(name, 0)
         self._switch.held_broadcasts.detach(self.outlet, name)
         self._switch.remove_thread(name, self.outlet)
@@ -311,7 +356,11 @@ class Attachment:
                 switch.receipts(self._answers(role.receipts(value) if role else value, _RECIPIENT))
 
     def _admits(self, parcel: pb.Parcel) -> bool:
-        """Return whether a parcel may be forwarded. One that a later hop could not carry or read is dropped here."""
+        """Validate a batch of messages from the client, and return whether it may be forwarded.
+
+        It is dropped if its sender address does not belong to the client, or if it is too large or malformed for the
+        next hop.
+        """
         name, domain = split(parcel.sender[: MAX_ADDRESS_LENGTH + 1])
         if name not in self.threads or domain != self._domain:
             self._wrong_sender(parcel.sender)
@@ -337,7 +386,11 @@ class Attachment:
         self._switch.alarms.raise_(ALARM_BAD_PARCEL, f"{self.process}@{self._domain}", pb.SEVERITY_WARNING, comment)
 
     def _answers(self, items: Iterable[T], address: Callable[[T], str]) -> list[T]:
-        """Return the receipts or signals that this process may send, and raise an alarm for any others."""
+        """Filter the client's acknowledgements or signals, and return those that may be forwarded.
+
+        An item is dropped, and an alarm is raised, if the client is not allowed to use the source address that
+        `address` returns for it. Oversized items are dropped too.
+        """
         own: list[T] = []
         for item in items:
             claimed = address(item)
@@ -349,7 +402,11 @@ class Attachment:
         return own
 
     def _is_vacant(self, name: str) -> bool:
-        """Return whether the process could register a name. It still answers for a thread that has just ended."""
+        """Return whether an endpoint name is unregistered and this client would be allowed to use it.
+
+        Acknowledgements and signals from such a name are accepted, because they may come from one of the client's
+        endpoints that has just ended.
+        """
         return name not in self._switch.registry.entries and self._switch.settings.may_use(self.principals, name)
 
     def _wrong_sender(self, address: str) -> None:
@@ -357,7 +414,11 @@ class Attachment:
         self._switch.alarms.raise_(ALARM_WRONG_SENDER, f"{self.process}@{self._domain}", pb.SEVERITY_WARNING, comment)
 
     def _alarm(self, alarm: pb.Alarm) -> None:
-        """Raise or clear an alarm of the process. The router sets the time, and replaces a foreign origin."""
+        """Raise or clear an alarm as the client process requests.
+
+        The router sets the alarm's time itself. If the alarm's origin is not one of the client's endpoints, it is
+        replaced with the address of the client process.
+        """
         alarm.ClearField("time")
         if not 0 < len(alarm.name) <= MAX_NAME_LENGTH:
             return
@@ -367,7 +428,7 @@ class Attachment:
         self._switch.alarms.change(alarm)
 
     def welcome(self) -> pb.Welcome:
-        """Return the parameters of the attachment."""
+        """Build the `Welcome` message, which tells a client the router's name, domain and heartbeat settings."""
         return pb.Welcome(
             domain=self._domain,
             router=self._switch.settings.router,
@@ -377,7 +438,10 @@ class Attachment:
         )
 
     def beat(self, now: float, terms: HeartbeatTerms) -> None:
-        """Queue a heartbeat if nothing was sent for most of an interval, or a welcome if the settings have changed."""
+        """Queue a heartbeat for the client process if nothing was sent to it for most of an interval.
+
+        If the settings have changed, queue a `Welcome` message with the new ones.
+        """
         if terms != self.terms:
             self.terms, self._welcome_due = terms, True
         if self._switch.has_spill and not self._holds_broadcasts:
@@ -388,11 +452,11 @@ class Attachment:
 
     @property
     def has_backlog(self) -> bool:
-        """Whether anything waits to be sent to the process, in memory or in the Spill."""
+        """Whether any data is waiting to be sent to the client process, either in memory or spilled to Redis."""
         return not self.outlet.is_empty or self.outlet.spilling or self.outlet in self._switch.held_broadcasts.processes
 
     def take(self) -> pb.AttachResponse | None:
-        """Return the next response, or None."""
+        """Build the next response to the client from the queued data, or return None if there is none."""
         if self.outlet in self._switch.held_broadcasts.processes:
             self._switch.held_broadcasts.forward(self.outlet)
         if self.outlet.is_empty and not (self._registrations or self._beat):
@@ -414,7 +478,10 @@ class Attachment:
         return response
 
     def progressed(self) -> None:
-        """Count a response that the process has read as a sign of life, while its requests are not being read."""
+        """Count it as a sign of life that the client process has read a response.
+
+        While the router has paused reading this client's requests, it does not see the client's heartbeats.
+        """
         self.last_heard = max(self.last_heard, self._switch.clock.monotonic())
 
     def lost(self, reason: str, alarm: str = ALARM_PROCESS_CRASHED) -> None:
@@ -436,7 +503,7 @@ class Attachment:
             self._switch.obituary(obituary, self.outlet)
 
     def close(self) -> None:
-        """Remove the process's threads and its outlet."""
+        """Remove the process's threads and its output queue."""
         self.over = True
         may_return = self.monitored and not self.left
         for name in self.threads:

@@ -1,4 +1,4 @@
-"""The broadcasts that wait for one slow thread. No I/O: `BacklogWorker` moves them to and from the Spill."""
+"""The broadcasts that wait for one slow named thread. No I/O: `BacklogWorker` moves them to and from Redis."""
 
 from collections import deque
 from enum import Enum, auto
@@ -16,80 +16,94 @@ _tickets = count(1)
 
 
 class ThreadId(NamedTuple):
-    """Identifies a thread across connections and routers."""
+    """Identifies a named thread (message endpoint) across connections and routers."""
 
     name: str
     incarnation: int
 
 
 class Fate(Enum):
-    """The way in which a backlog ends."""
+    """What happens to the broadcasts queued for a slow named thread when this router stops keeping them."""
 
     DELIVERED = auto()
     DISCARDED = auto()
     HANDED_OVER = auto()
-    """It stays in the Spill for the thread's next router."""
+    """The queued broadcasts stay in Redis, for the router to which the endpoint connects next."""
 
 
 class StoredParcel(NamedTuple):
-    """A parcel that was read from the Spill, where it stays until the process has confirmed it."""
+    """A batch of broadcasts that was read from Redis, with the ID of its Redis entry.
+
+    The entry is kept until the receiving process has acknowledged the batch, or the backlog is discarded.
+    """
 
     parcel: pb.Parcel
     entry_id: bytes
 
 
 class Backlog:
-    """From oldest to newest, its parcels are unconfirmed, read, stored or unwritten."""
+    """The broadcasts that wait at the router for one slow named thread (message endpoint).
+
+    The batches are in four stages. From oldest to newest, they are sent but unconfirmed, read back from Redis, stored
+    in Redis, or not yet written there.
+    """
 
     def __init__(self, thread: ThreadId, limits: OutletLimits, *, is_adopted: bool) -> None:
-        """`is_adopted` means that an earlier router may have left parcels in the Spill."""
+        """Create the queue of broadcasts for a slow Router thread.
+
+        `is_adopted` means that an earlier router may have left broadcasts for this thread in Redis.
+        """
         self.thread = thread
         self.limits = limits
         self.process: Outlet | None = None
-        """None while the thread is disconnected."""
+        """The output queue to the thread's process, or None while the thread is disconnected."""
         self.is_held = False
-        """Whether the thread has asked for a pause."""
+        """Whether the slow Router thread has asked the router to stop delivering broadcasts to it for now."""
         self.fate: Fate | None = None
         self.wake: Callable[[], None] = lambda: None
-        """Called when there may be work for the Spill."""
+        """A callback that wakes the worker which moves this backlog's broadcasts to and from Redis."""
         self.problem = ""
-        """Why the Spill cannot be used at present."""
+        """The error that currently keeps this backlog from using Redis; empty if there is none."""
         self.is_writing = False
         self.stored: int | None = None if is_adopted else 0
-        """Unread parcels in the Spill; None until that is known."""
+        """Number of unread message batches in Redis; None until that is known."""
         self.unwritten: deque[pb.Parcel] = deque()
         self.confirmed: list[bytes] = []
-        """Entries to delete from the Spill."""
+        """The IDs of the Redis entries that can be deleted, because the recipient has acknowledged their broadcasts."""
         self._unconfirmed: deque[StoredParcel] = deque()
         self._read: deque[StoredParcel] = deque()
         self._read_bytes = 0
-        """Size of the read and the unconfirmed parcels."""
+        """Size in bytes of the broadcasts that are ready to be sent, or were sent and are not acknowledged yet."""
         self._unwritten_bytes = 0
         self._messages = 0
 
     @property
     def nbytes(self) -> int:
-        """Size of the parcels in memory."""
+        """Size in bytes of the broadcasts that are in memory."""
         return self._read_bytes + self._unwritten_bytes
 
     @property
     def messages(self) -> int:
-        """Number of waiting messages. It is a lower bound for an adopted backlog."""
+        """Number of waiting messages. It is a lower bound if the backlog was taken over from an earlier router."""
         return max(self._messages, len(self._unconfirmed) + len(self._read) + (self.stored or 0) + len(self.unwritten))
 
     @property
     def is_congested(self) -> bool:
-        """Whether parcels arrive faster than a working Spill takes them."""
+        """Whether broadcasts arrive faster than they can be written to a working Redis."""
         return not self.problem and self._unwritten_bytes >= self.limits.high
 
     @property
     def wanted_bytes(self) -> int:
-        """How much to read from the Spill now."""
+        """Number of bytes of broadcasts to read back from Redis now. It is 0 while the recipient cannot take any."""
         return max(0, self.limits.high - self._read_bytes) if self.stored and self._is_flowing else 0
 
     @property
     def needs_write(self) -> bool:
-        """Whether to write parcels. The last ones of a thread that is catching up bypass the Spill."""
+        """Whether the broadcasts in memory should be written to Redis now.
+
+        They are not written if the endpoint has nearly caught up and none of its broadcasts remain in Redis, because
+        they can then be sent directly.
+        """
         is_catching_up = self._is_flowing and not self.stored and self._unwritten_bytes < self.limits.high
         return bool(self.unwritten) and not is_catching_up
 
@@ -98,7 +112,7 @@ class Backlog:
         return self.process is not None and not self.is_held
 
     def put(self, parcel: pb.Parcel) -> bool:
-        """Add a parcel, and return whether there was room for it."""
+        """Add a batch of broadcasts, and return whether there was room for it."""
         if self.nbytes >= self.limits.limit:
             return False
         self.unwritten.append(parcel)
@@ -108,27 +122,36 @@ class Backlog:
         return True
 
     def pop_unwritten(self) -> pb.Parcel:
-        """Remove and return the oldest unwritten parcel."""
+        """Remove and return the oldest batch that has not been written to Redis."""
         parcel = self.unwritten.popleft()
         self._unwritten_bytes -= len(parcel.messages)
         return parcel
 
     def add_read(self, parcel: pb.Parcel, entry_id: bytes) -> None:
-        """Take a parcel from the Spill."""
+        """Queue a batch of broadcasts that was read from Redis for delivery.
+
+        The batch gets a number (ticket), with which the receiving process later acknowledges it.
+        """
         parcel.held_for = self.thread.name
         parcel.held_ticket = next(_tickets)
         self._read.append(StoredParcel(parcel, entry_id))
         self._read_bytes += len(parcel.messages)
 
     def forget_read(self) -> None:
-        """Prepare to read everything again that the Spill still has. The process discards the duplicates."""
+        """Discard the broadcasts that were read from Redis, so that reading restarts at the oldest one.
+
+        Some broadcasts may then be sent twice. The receiving process discards the duplicates.
+        """
         self._unconfirmed.clear()
         self._read.clear()
         self.confirmed.clear()
         self._read_bytes = 0
 
     def confirm(self, ticket: int) -> None:
-        """Record that the process has received the parcels up to a ticket."""
+        """Record that the client has acknowledged the batches of broadcasts numbered up to `ticket`.
+
+        These batches can now be deleted from Redis.
+        """
         while self._unconfirmed and self._unconfirmed[0].parcel.held_ticket <= ticket:
             parcel, entry_id = self._unconfirmed.popleft()
             self._read_bytes -= len(parcel.messages)
@@ -137,7 +160,10 @@ class Backlog:
         self.wake()
 
     def disconnect(self) -> None:
-        """Stop sending, and take back what may not have arrived."""
+        """Stop delivering this backlog, because the recipient's process has disconnected.
+
+        Unacknowledged broadcasts are queued again, since they may not have arrived.
+        """
         self.process = None
         self.is_held = False
         self._read.extendleft(reversed(self._unconfirmed))
@@ -145,7 +171,10 @@ class Backlog:
         self.wake()
 
     def forward(self, process: Outlet) -> bool:
-        """Pass on as many parcels as the process has room for, and return whether none is left."""
+        """Move buffered broadcasts to the client's output queue, `process`, for as long as it has room.
+
+        Return True if no broadcast is left in this backlog.
+        """
         while not (self.is_held or process.full or process.spilling):
             if self._read:
                 self._unconfirmed.append(self._read.popleft())

@@ -44,23 +44,23 @@ class RouterEnvironment:
     server_name: str = ""
     """Name expected in the certificates of the other replicas; defaults to their host names."""
     aliases: Mapping[str, str] = field(default_factory=dict)
-    """Addresses of the services in this process, by the names of their Kubernetes Services."""
+    """Maps the name of a Kubernetes Service to the local address of that service, if it runs in this process."""
 
 
 @dataclass
 class Selection(BaseSelection[Router]):
-    """The resources of one router."""
+    """The parts of a configuration that apply to one router: its Router resource, Spill, UDP key and links."""
 
     key: bytes = field(default=b"", repr=False)
     """Key that authenticates UDP links; empty if there is no UDP listener or the key is unusable."""
     durability: Durability | None = None
-    """Durability of the Spill; None without a valid Spill."""
+    """The `spec.durability` of the Spill (Redis storage) that the router uses; None without a valid Spill."""
     url: str = field(default="", repr=False)
     """Redis URL; empty if there is no Spill or its URL cannot be resolved."""
     links: list[LinkSettings] = field(default_factory=list)
 
     def is_child(self, result: ResourceResult) -> bool:
-        """Return whether a result belongs to one of the selected RouterLinks."""
+        """Return whether a resource's validation result is for one of this router's RouterLinks."""
         return result.kind == "RouterLink" and any(link.name == result.name for link in self.links)
 
 

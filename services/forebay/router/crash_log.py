@@ -1,4 +1,7 @@
-"""The crash notices that a router has seen, so that it forwards each once and can repeat them after a cut."""
+"""Remembers the notices about crashed client processes that a router has seen.
+
+The router can then forward each notice only once, and resend it to routers that missed it during a link outage.
+"""
 
 from collections import OrderedDict, deque
 from typing import NamedTuple
@@ -8,21 +11,27 @@ from forebay.util.sizes import MEBIBYTE
 
 MAX_NOTICES = 10_000
 MAX_AGE_MS = 1 << 50
-"""Keeps an age from another router within its field while it grows."""
+"""The maximum age, in milliseconds, that is accepted in a crash notice from another router.
+
+The age increases when the notice is forwarded later, and must not overflow its protobuf field.
+"""
 MAX_BYTES = MEBIBYTE
-"""Size of the notices that can be repeated."""
+"""Maximum total size in bytes of the crash notices that are kept for resending after a link outage."""
 
 
 class CrashRecord(NamedTuple):
-    """A crash notice with its monotonic times."""
+    """A notice that a client process has crashed, with the monotonic times of the crash and of the notice's arrival."""
 
     arrived_at: float
     crashed_at: float
     serialized: bytes
-    """A parsed notice would keep its whole frame in memory."""
+    """The crash notice in serialized form.
+
+    A parsed notice would keep the entire protobuf message in which it arrived in memory.
+    """
 
     def late_notice(self, now: float) -> pb.Obituary:
-        """Return the notice in the form in which it is repeated."""
+        """Return the crash notice as it is resent to a router that missed it."""
         obituary = pb.Obituary.FromString(self.serialized)
         obituary.late = True
         obituary.age_ms = int((now - self.crashed_at) * 1000)
@@ -30,11 +39,15 @@ class CrashRecord(NamedTuple):
 
 
 class CrashLog:
-    """The latest crash notices, each with the monotonic time of its arrival."""
+    """The recent notices about crashed client processes, each with the monotonic time of its arrival."""
 
     def __init__(self) -> None:
         self.arrivals: OrderedDict[str, float] = OrderedDict()
-        """By ID. An ID outlasts a large notice, which could otherwise circulate forever."""
+        """The arrival time of each recent crash notice, by notice ID, which is used to recognize duplicates.
+
+        An ID stays here even after a large notice has been evicted to save memory. Otherwise routers could forward that
+        notice to each other forever.
+        """
         self._notices: deque[CrashRecord] = deque()
         self._nbytes = 0
 
@@ -52,5 +65,5 @@ class CrashLog:
         return record
 
     def since(self, start: float) -> list[CrashRecord]:
-        """Return the notices that have arrived since `start`, oldest first."""
+        """Return the crash notices that have arrived since the monotonic time `start`, oldest first."""
         return [record for record in self._notices if record.arrived_at >= start]

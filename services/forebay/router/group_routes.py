@@ -7,12 +7,15 @@ from forebay.router.outlet import Outlet
 
 
 class GroupRoutes:
-    """Maps groups to local processes and peer routers that have members. Each outlet gets a message once."""
+    """Maps groups to the local processes and peer routers that have members. Each of those gets a message once."""
 
     def __init__(self) -> None:
         self._threads = GroupMembership()
         self._outlets: dict[str, dict[Outlet, int]] = {}
-        """Member counts by group and outlet."""
+        """The number of members, by group and by the output queue that leads to them.
+
+        A peer router counts as one member.
+        """
 
     def join(self, group: str, thread: str, outlet: Outlet) -> bool:
         """Add a local thread, and return whether it is the group's first local member."""
@@ -33,12 +36,12 @@ class GroupRoutes:
         return [group for group in list(self._threads.of(thread)) if self.leave(group, thread, outlet)]
 
     def add(self, group: str, outlet: Outlet) -> None:
-        """Count one more member behind an outlet."""
+        """Count one more member of a group that is reached through an output queue."""
         outlets = self._outlets.setdefault(group, {})
         outlets[outlet] = outlets.get(outlet, 0) + 1
 
     def remove(self, group: str, outlet: Outlet) -> None:
-        """Count one member fewer behind an outlet."""
+        """Count one fewer member of a group that is reached through an output queue."""
         outlets = self._outlets.get(group, {})
         if outlets.get(outlet, 0) > 1:
             outlets[outlet] -= 1
@@ -48,13 +51,13 @@ class GroupRoutes:
             self._outlets.pop(group, None)
 
     def remove_all(self, outlet: Outlet) -> None:
-        """Remove a peer router's outlet from all groups."""
+        """Remove a peer router's output queue from all groups."""
         for group in [group for group, outlets in self._outlets.items() if outlet in outlets]:
             self._outlets[group][outlet] = 1
             self.remove(group, outlet)
 
     def outlets(self, group: str) -> Iterable[Outlet]:
-        """Return the outlets that receive a group's messages."""
+        """Return the output queues that receive a group's messages."""
         return self._outlets.get(group, ())
 
     def is_member(self, group: str, thread: str) -> bool:

@@ -1,6 +1,8 @@
-"""Keeps the broadcasts for slow threads in backlogs of their own, which outlast a connection.
+"""Buffers broadcasts separately for each endpoint (Router thread) that is too slow to keep up.
 
-The rest of their process is not delayed: it gets each broadcast at once, marked as not meant for these threads.
+The other endpoints of the same client process are not delayed. The process still receives each broadcast immediately,
+with a list of the slow endpoints that must skip it. The buffered broadcasts are kept if the client reconnects.
+Urgent broadcasts to a connected endpoint are not buffered.
 """
 
 from collections.abc import Callable, Collection
@@ -17,10 +19,13 @@ from forebay.router.settings import OutletLimits
 from forebay.runtime.clock import Clock
 
 MAX_NAME_BYTES = ENVELOPE_BYTES // 2
-"""Limit on the names of one process's slow threads, which have to fit into a parcel's envelope."""
+"""Total size in bytes of the names of a client process's slow Router threads at which no more get a backlog.
+
+Each broadcast to that process lists these names, because those threads get their copies later from a backlog.
+"""
 NAME_OVERHEAD = 4
 RETURN_SECONDS = 120.0
-"""Time for which a backlog waits for a thread that is disconnected."""
+"""Seconds for which the router keeps a disconnected Router thread's buffered broadcasts, in case it reconnects."""
 
 
 class _Detached(NamedTuple):
@@ -30,19 +35,22 @@ class _Detached(NamedTuple):
 
 
 class HeldBroadcasts:
-    """The backlogs of all slow threads."""
+    """Buffers broadcasts for Router threads (message endpoints) that cannot keep up.
+
+    Each such thread has its own queue, called its backlog.
+    """
 
     def __init__(
         self, groups: GroupRoutes, registry: ThreadRegistry, router: str, clock: Clock, on_loss: Callable[[int], None]
     ) -> None:
-        """`on_loss` is called with the number of messages in a backlog that is discarded."""
+        """Create an empty table. `on_loss` is called with the number of messages in a backlog that is discarded."""
         self.processes: dict[Outlet, dict[str, Backlog]] = {}
-        """Those of connected threads, by the outlet of their process and their name."""
+        """The broadcast backlogs of connected threads, by their process's output queue and their name."""
         self.detached: dict[ThreadId, _Detached] = {}
-        """Those of threads that may return."""
+        """The buffered broadcasts of each slow Router thread that has disconnected, kept in case it reconnects."""
         self.on_created: Callable[[Backlog], None] = lambda _: None
         self._absent: dict[str, dict[ThreadId, Backlog]] = {}
-        """The detached backlogs by group."""
+        """The backlogs of disconnected threads, by each group that the thread had joined."""
         self._groups = groups
         self._registry = registry
         self._router = router
@@ -52,10 +60,10 @@ class HeldBroadcasts:
     def queues(self) -> set[Backlog]:
         """Return all backlogs."""
         connected = {backlog for threads in self.processes.values() for backlog in threads.values()}
-        return connected | {each.backlog for each in self.detached.values()}
+        return connected | {kept.backlog for kept in self.detached.values()}
 
     def set_held(self, process: Outlet, thread: ThreadId, *, held: bool) -> None:
-        """Stop or resume sending broadcasts to a thread."""
+        """Start buffering the broadcasts for a slow Router thread or, if `held` is False, resume delivering them."""
         if held:
             self._connect(process, thread, is_adopted=False)
         if backlog := self.processes.get(process, {}).get(thread.name):
@@ -64,7 +72,10 @@ class HeldBroadcasts:
             process.wake()
 
     def resume(self, process: Outlet, thread: ThreadId, *, had_backlog: bool) -> None:
-        """Give a thread that has registered the backlog that it had at this router or at an earlier one."""
+        """Resume sending an endpoint the broadcasts that were buffered for it before it reconnected.
+
+        They may have been buffered by this router or, if `had_backlog` is set, by the endpoint's previous router.
+        """
         if had_backlog or thread in self.detached:
             self._connect(process, thread, is_adopted=True)
 
@@ -82,20 +93,26 @@ class HeldBroadcasts:
         self.processes.setdefault(process, {})[thread.name] = backlog
 
     def adopt(self, thread: ThreadId) -> None:
-        """Take charge of a backlog that was found in the Spill, unless its thread is at another router."""
+        """Take responsibility for the broadcasts that an earlier router left in Redis for a slow endpoint.
+
+        This does nothing if the endpoint is now connected to another router.
+        """
         if not self._has_moved(thread):
             backlog = Backlog(thread, OutletLimits(), is_adopted=True)
             self.on_created(backlog)
             self._keep(backlog, ())
 
     def confirm(self, process: Outlet, thread: str, ticket: int) -> None:
-        """Record how much of its backlog a thread has received."""
+        """Record that a slow Router thread has received its buffered broadcasts, up to the batch number `ticket`."""
         if backlog := self.processes.get(process, {}).get(thread):
             backlog.confirm(ticket)
             process.wake()
 
     def split(self, parcel: pb.Parcel, group: str, process: Outlet) -> tuple[list[Backlog], pb.Parcel | None]:
-        """Return the backlogs of a process's slow members, and the parcel for its other members if it has any."""
+        """Divide a broadcast between a process's slow group members and its other members.
+
+        Return the slow members' backlogs, and a copy of the broadcast for the others, or None if there are no others.
+        """
         threads = self.processes[process]
         slow = [name for name in threads if self._groups.is_member(group, name)]
         backlogs = [threads[name] for name in slow]
@@ -110,7 +127,10 @@ class HeldBroadcasts:
         return list(self._absent.get(group, {}).values())
 
     def is_congested(self, group: str) -> bool:
-        """Return whether a group's broadcasts arrive faster than the Spill takes them for a connected member."""
+        """Return whether a group's broadcasts arrive faster than they can be written to Redis.
+
+        Only the buffers of the slow members that are currently connected are checked.
+        """
         return any(
             backlog.is_congested and self._groups.is_member(group, name)
             for process in self._groups.outlets(group)
@@ -118,7 +138,7 @@ class HeldBroadcasts:
         )
 
     def forward(self, process: Outlet) -> None:
-        """Pass on the next broadcasts for threads that want them, and end the backlogs that are empty."""
+        """Move waiting broadcasts to a process's output queue, and end the backlogs that have become empty."""
         for thread, backlog in list(self.processes[process].items()):
             if backlog.forward(process):
                 process.parcel(pb.Parcel(flags=MULTICAST, held_for=thread))
@@ -126,17 +146,25 @@ class HeldBroadcasts:
                 self._end(backlog, Fate.DELIVERED)
 
     def detach(self, process: Outlet, thread: str) -> None:
-        """Keep the backlog of a thread that may return, if it has one. Call this while it is still in its groups."""
+        """Keep the buffered broadcasts, if any, of an endpoint that has disconnected and may reconnect.
+
+        Call this before the endpoint is removed from its groups, because it records those groups in order to keep
+        buffering their broadcasts.
+        """
         if backlog := self._disconnect(process, thread):
             self._keep(backlog, frozenset(self._groups.of(thread)))
 
     def discard(self, process: Outlet, thread: str) -> None:
-        """Discard the backlog of a thread that has ended, if it has one."""
+        """Discard any broadcasts that are buffered for a Router thread, because the thread has ended."""
         if backlog := self._disconnect(process, thread):
             self._end(backlog, Fate.DISCARDED)
 
     def tick(self) -> None:
-        """End the backlogs of threads that have moved, were replaced or have not returned."""
+        """Clean up the buffered broadcasts of disconnected endpoints.
+
+        If an endpoint has connected to another router, its broadcasts are left in Redis for that router. They are
+        discarded if a different endpoint has taken its name, or if it has not reconnected within `RETURN_SECONDS`.
+        """
         for thread, detached in list(self.detached.items()):
             if self._has_moved(thread):
                 self._end(detached.backlog, Fate.HANDED_OVER)
@@ -144,7 +172,10 @@ class HeldBroadcasts:
                 self._end(detached.backlog, Fate.DISCARDED)
 
     def hand_over(self) -> None:
-        """Leave all backlogs to the next router."""
+        """Stop serving all buffered broadcasts, and leave them in Redis.
+
+        The router to which each slow endpoint connects next takes them over.
+        """
         for backlog in self.queues():
             backlog.disconnect()
             self._end(backlog, Fate.HANDED_OVER)

@@ -21,7 +21,7 @@ from forebay.runtime.tasks import Supervisor
 from forebay.spill import Spill
 
 TICK_SECONDS = 0.1
-"""Interval of the checks for expired parcels, stalled outlets, heartbeats and link timeouts."""
+"""Interval of the checks for expired messages, stalled output queues, heartbeats and link timeouts."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -40,7 +40,7 @@ class RouterNode:
         self.dialers = DialerSet(self.neighbors, clock, tasks)
         """The outgoing links."""
         self.overflow_pump: OverflowPump | None = None
-        """None without a Spill."""
+        """Moves excess messages to and from Redis; None without a Spill."""
         self.udp: UdpEndpoint | None = None
         """The socket for UDP links; None without a UDP listener."""
         self.udp_port = 0
@@ -52,15 +52,15 @@ class RouterNode:
     @property
     def spilled_bytes(self) -> int:
         """Bytes queued in the Spill."""
-        return sum(each.nbytes for each in (self.overflow_pump, self._backlogs) if each)
+        return sum(store.nbytes for store in (self.overflow_pump, self._backlogs) if store)
 
     @property
     def spill_problem(self) -> str:
         """Why the Spill cannot be used, or ""."""
-        return next((each.problem for each in (self.overflow_pump, self._backlogs) if each and each.problem), "")
+        return next((store.problem for store in (self.overflow_pump, self._backlogs) if store and store.problem), "")
 
     async def start(self) -> str:
-        """Start routing, with a grace period for unknown recipients. The result is that of `configure`."""
+        """Start routing, with a grace period for unknown recipients. Return the UDP listener's error, or ""."""
         self.switch.unknown_recipients.start()
         self._tasks.spawn("heartbeats", self._beat)
         self._tasks.spawn("ticks", self._tick)
@@ -83,7 +83,10 @@ class RouterNode:
         return problem
 
     async def _listen(self, links: LinksSettings) -> tuple[bool, str]:
-        """Open, move or close the UDP listener. Return whether it changed, and any error."""
+        """Open, replace or close the UDP socket to match the address and key in `links`.
+
+        Return whether anything had to change, and the error from opening the socket or "".
+        """
         wanted = (links.udp_listen, links.key)
         if wanted == self._listening:
             return False, ""
@@ -125,10 +128,13 @@ class RouterNode:
 
     def problems(self) -> Sequence[tuple[str, str]]:
         """Return the name and the error of each link that has failed to connect."""
-        return [(each.settings.name, each.problem) for each in self.dialers if each.failed]
+        return [(dialer.settings.name, dialer.problem) for dialer in self.dialers if dialer.failed]
 
     def quiesce(self) -> None:
-        """Stop announcing thread changes to peers, so that threads stay known while their processes fail over."""
+        """At shutdown, stop telling the peer routers when local endpoints are added or removed.
+
+        The peers then keep these endpoints registered while their client processes reconnect to another router.
+        """
         self.switch.observers.clear()
 
     def spill(self, spill: Spill, router: str) -> None:

@@ -1,4 +1,4 @@
-"""Lowers the limits of all output queues while together they endanger the router's memory limit."""
+"""Lowers the size limit of each output queue when the queues together bring the router close to its memory limit."""
 
 from collections.abc import Callable, Collection
 from dataclasses import replace
@@ -9,7 +9,7 @@ from forebay.router.settings import OutletLimits, RouterSettings
 from forebay.runtime.memory import HIGH, resident_bytes
 
 QUEUES_SHARE = 0.25
-"""Fraction of the memory limit that the queues share while memory is short."""
+"""The fraction of the router's memory limit that all output queues together may use while memory is short."""
 MIN_QUEUE_BYTES = 64 * 1024
 
 
@@ -21,7 +21,10 @@ class QueueMemory:
         self._resident = resident
 
     def limits(self, outlets: Collection[Outlet | Backlog], settings: RouterSettings) -> OutletLimits:
-        """Return the limits that apply to every queue at present."""
+        """Return the size limits that currently apply to each output queue.
+
+        They are lower than configured while the router is short of memory.
+        """
         sizes = [outlet.nbytes for outlet in outlets if outlet.nbytes]
         total, budget, limits = sum(sizes), int(settings.memory * QUEUES_SHARE), settings.outlets
         if self.is_short:

@@ -1,4 +1,4 @@
-"""The directory of all threads in the domain, and the process or link that leads to each."""
+"""The directory of all Router threads (message endpoints) in this router's domain, and how to reach each one."""
 
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterator
@@ -9,13 +9,13 @@ from forebay.router.outlet import Outlet
 
 @dataclass(frozen=True, slots=True)
 class ThreadRecord:
-    """A registered thread."""
+    """A named thread (message endpoint) that is registered in the domain."""
 
     name: str
-    """Without a domain."""
+    """Name of the thread, without the domain."""
     incarnation: int
     outlet: Outlet
-    """Leads to the thread's process, or to the router that the process is attached to."""
+    """The output queue to the thread's process, or to the router that the process is attached to."""
     process: str
     """Name of its process."""
     router: str
@@ -25,12 +25,12 @@ class ThreadRecord:
 
 
 class ThreadRegistry:
-    """Threads by their unique names."""
+    """The domain's named threads (message endpoints), by their unique names."""
 
     def __init__(self) -> None:
         self.entries: dict[str, ThreadRecord] = {}
         self._names: list[str] = []
-        """The same names, sorted for pagination."""
+        """The thread names, sorted for pagination."""
 
     def __len__(self) -> int:
         return len(self.entries)
@@ -42,7 +42,7 @@ class ThreadRegistry:
         self.entries[entry.name] = entry
 
     def remove(self, name: str, outlet: Outlet) -> bool:
-        """Remove a thread if it is registered at `outlet`, and return whether it was."""
+        """Remove a thread if it is reached through this output queue, and return whether it was."""
         entry = self.entries.get(name)
         if entry is None or entry.outlet is not outlet:
             return False
@@ -51,7 +51,7 @@ class ThreadRegistry:
         return True
 
     def at(self, outlet: Outlet) -> list[ThreadRecord]:
-        """Return the threads behind an outlet."""
+        """Return the registered endpoints whose messages are sent through the output queue `outlet`."""
         return [entry for entry in self.entries.values() if entry.outlet is outlet]
 
     def page(self, after: str, prefix: str, count: int) -> Iterator[ThreadRecord]:

@@ -1,4 +1,8 @@
-"""Removes from a process's traffic what its role does not allow, and reports that to the senders."""
+"""Enforces the access role of a client process that may only send or only receive.
+
+Forbidden messages are dropped, and their senders are notified. The exception is a broadcast that the process may not
+receive, because other members may have received it.
+"""
 
 from collections import OrderedDict
 from collections.abc import Iterable, Sequence
@@ -11,14 +15,20 @@ from forebay.protocols.router.skal import DROP_DENIED
 from forebay.router.switch import Switch
 
 MAX_REPLIERS = 10_000
-"""Streams of replies to remember. The replies of a forgotten one are retransmitted."""
+"""The maximum number of reply streams that are tracked for a client that may only send.
+
+If a stream is forgotten, the client's acknowledgements for it are discarded, so its replies are retransmitted.
+"""
 
 
 class RoleFilter:
-    """The limits of a process that may only send or only receive. Other processes have no filter. No I/O."""
+    """Enforces the role of a process that may only send or only receive. Other processes have no filter."""
 
     def __init__(self, switch: Switch, process: str, principals: Sequence[str], denied: frozenset[str]) -> None:
-        """`denied` are the parts of `Attach` that the process may not use."""
+        """Create a filter for one client process.
+
+        `denied` contains the operations that its role forbids: `ATTACH_TO_SEND`, `ATTACH_TO_RECEIVE` or both.
+        """
         self.denied = denied
         self.may_send = ATTACH_TO_SEND not in denied
         self.may_receive = ATTACH_TO_RECEIVE not in denied
@@ -26,16 +36,20 @@ class RoleFilter:
         self._process = process
         self._caller = ", ".join(principals) or "a process without a certificate"
         self._replied: OrderedDict[int, int] = OrderedDict()
-        """By the incarnation of their sender: the sequence number after the replies that the process was given."""
+        """For each stream of replies to this client, the sequence number that follows the last reply.
+
+        A client that may only send can still receive replies. This record lets it acknowledge those replies and nothing
+        else.
+        """
 
     def refuse(self, action: str, role: str) -> str:
-        """Record a refusal, and return its explanation."""
+        """Record that the client's role forbids `action`, and return an error text naming the `role`."""
         problem = f"{self._caller} may not {action}: add {role} to its rule in the Router's spec.access"
         self._switch.refusals.record("ROLE_DENIED", problem, self._process)
         return problem
 
     def admits_sent(self, parcel: pb.Parcel) -> bool:
-        """Return whether the process may send a parcel. If not, drop it."""
+        """Return whether the process's role allows it to send a batch of messages. If not, drop the batch."""
         is_probe = not (parcel.count or parcel.messages or parcel.flags & MULTICAST)
         if self.may_send or is_probe or _is_reply(parcel):
             return True
@@ -45,7 +59,10 @@ class RoleFilter:
         return False
 
     def withhold(self, freight: pb.Freight) -> None:
-        """Drop the parcels of a response that the process may not receive, however long they have been queued."""
+        """Remove from an outgoing response the messages that the client process's role forbids it to receive.
+
+        This also applies to messages that were queued before the role changed.
+        """
         if self.may_receive:
             return
         admitted = [parcel for parcel in freight.parcels if self._admits_received(parcel)]
@@ -74,7 +91,7 @@ class RoleFilter:
             self._replied.popitem(last=False)
 
     def receipts(self, receipts: Iterable[pb.Receipt]) -> Iterable[pb.Receipt]:
-        """Return the process's receipts, without those that acknowledge messages which it may yet be refused."""
+        """Filter the client's acknowledgements (receipts), dropping those for messages it may not receive."""
         return receipts if self.may_receive else filter(self._admits_receipt, receipts)
 
     def _admits_receipt(self, receipt: pb.Receipt) -> bool:
@@ -84,5 +101,5 @@ class RoleFilter:
 
 
 def _is_reply(parcel: pb.Parcel) -> bool:
-    """Return whether a parcel can only complete requests. Members handle a broadcast whatever its other flags are."""
+    """Return whether a batch contains only replies. A broadcast never counts as a reply, whatever its flags."""
     return parcel.flags & (REPLY | MULTICAST) == REPLY

@@ -42,11 +42,11 @@ if TYPE_CHECKING:
 GROUP_LOSS_SECONDS = 300.0
 """Time for which the router stays degraded after a group message was lost."""
 MAX_NAMED_PAUSES = 3
-"""Alarms about pauses whose comments the status repeats."""
+"""Maximum number of alarms about paused senders that the Router's status message describes in detail."""
 
 
 class RouterService(SpillingService[Router, Selection]):
-    """One replica of a Router resource."""
+    """The service that runs one replica of a Router: it applies the configuration and serves the gRPC API."""
 
     name = "router"
     kind = "Router"
@@ -65,7 +65,7 @@ class RouterService(SpillingService[Router, Selection]):
         self._links: LinksSettings = LinksSettings()
         self._spill = SpillBinding(self.name, directory, label=describe_owner, resource=identity[1])
         self.node: RouterNode | None = None
-        """None until the service is configured."""
+        """The running router; None until the service is configured."""
 
     @property
     def router_name(self) -> str:
@@ -78,7 +78,10 @@ class RouterService(SpillingService[Router, Selection]):
         return [SERVICE]
 
     def listening(self, server: GrpcServerInfo) -> None:
-        """Prepare the sockets, which share the gRPC server's certificates and rules."""
+        """Prepare the Unix and TCP sockets over which clients can connect without gRPC.
+
+        They use the certificates and access rules of the gRPC server, which is now listening.
+        """
         self._servicer.sockets = SocketListeners(server, self._servicer.attach_socket)
         self._servicer.grace = server.grace
         self._servicer.denied_parts = server.guard.authorizer.denied_parts
@@ -158,7 +161,7 @@ class RouterService(SpillingService[Router, Selection]):
                 dict.fromkeys(
                     [
                         *environment.replica_addresses(router),
-                        *(with_alias(each, environment.aliases) for each in spec.peers),
+                        *(with_alias(peer, environment.aliases) for peer in spec.peers),
                     ]
                 )
             ),
@@ -177,7 +180,7 @@ class RouterService(SpillingService[Router, Selection]):
         return (*rules, *self._replica_rules) if rules else rules
 
     def quiesce(self) -> None:
-        """Finish the work in hand, and then end all streams, so that processes fail over to other routers."""
+        """Finish the work in progress, and then end all streams, so that processes fail over to other routers."""
         self._servicer.stop()
 
     async def drain(self) -> None:
@@ -205,7 +208,11 @@ class RouterService(SpillingService[Router, Selection]):
         return [*self._alarm_warnings(), *super().warnings()]
 
     def _alarm_warnings(self) -> Sequence[Degradation]:
-        """Report the router alarms. Applications raise them for their own purposes, and some stay until cleared."""
+        """Return a status warning that summarizes the router's active alarms, if there are any.
+
+        Alarms are only a warning, because applications raise them for their own purposes, and some stay active until
+        they are cleared by hand.
+        """
         alarms = self.node.switch.alarms.raised() if self.node else []
         if not alarms:
             return ()

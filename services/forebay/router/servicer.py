@@ -41,7 +41,7 @@ SERVICE = pb.DESCRIPTOR.services_by_name["RouterService"].full_name
 DEFAULT_PAGE_SIZE = 100
 MAX_PAGE_SIZE = 1000
 MAX_QUEUED_CHANGES = 10_000
-"""Unread alarm changes above which a watcher's stream is ended."""
+"""Number of unread alarm changes above which a watcher's stream is ended."""
 
 
 class RouterServicer(GeneratedServicer):
@@ -49,13 +49,16 @@ class RouterServicer(GeneratedServicer):
 
     def __init__(self) -> None:
         self.node: RouterNode | None = None
-        """None until the service is configured."""
+        """The running router; None until the service is configured."""
         self.sockets: SocketListeners | None = None
-        """None until the gRPC server listens."""
+        """The Unix and TCP listeners; None until the gRPC server listens."""
         self.denied_parts: Callable[[Caller, str], frozenset[str]] = lambda caller, method: frozenset()
-        """See `Authorizer.denied_parts`."""
+        """A callback that returns which operations of a gRPC method are forbidden to a caller.
+
+        For `Attach`, the operations are sending and receiving. See `Authorizer.denied_parts`.
+        """
         self.grace = 0.0
-        """Seconds that `stop` may take."""
+        """The grace period: the seconds that the router has to finish its work after `stop` is called."""
         self._stopping: asyncio.Task[None] | None = None
         self._ending = asyncio.Event()
         self._streams: dict[AttachStream, tuple[Attachment, Caller]] = {}
@@ -69,7 +72,7 @@ class RouterServicer(GeneratedServicer):
             self._stopping.add_done_callback(lambda _: self.end())
 
     async def stopped(self) -> None:
-        """Wait until `stop` has ended the streams, and close the sockets."""
+        """Wait for the shutdown that `stop` began to finish, and then close the Unix and TCP listeners."""
         if self._stopping:
             await self._stopping
             # Closing a socket would discard its last responses.
@@ -96,7 +99,7 @@ class RouterServicer(GeneratedServicer):
                 attachment.restrict(denied)
 
     async def Send(self, request: pb.SendRequest, context: Context) -> pb.SendResponse:
-        """Send messages, and wait for their receipts."""
+        """Send the caller's messages, and return when all of them are acknowledged."""
         self._refuse_if_stopping()
         return await self._node().gateway.send(request, caller_of(context).names)
 
@@ -122,7 +125,7 @@ class RouterServicer(GeneratedServicer):
         await gateway.subscribe(opening.start, caller_of(context).names, request_iterator, context.write)
 
     async def Attach(self, request_iterator: AsyncIterator[pb.AttachRequest], context: Context) -> None:
-        """Attach a process, or offer it the sockets."""
+        """Attach a process over gRPC, or tell it about the Unix and TCP sockets if it asks for them."""
         self._node()
         if (opening := await read_first_request(request_iterator, self._ending, stopping)) is None:
             return
@@ -259,7 +262,7 @@ class RouterServicer(GeneratedServicer):
 
     @contextmanager
     def _wake_on_shutdown(self, wakeup: asyncio.Event) -> Iterator[None]:
-        """Also set `wakeup` when the service shuts down."""
+        """Set the event `wakeup` if the service shuts down while the `with` block is running."""
 
         async def wake() -> None:
             await self._ending.wait()
@@ -297,7 +300,7 @@ class RouterServicer(GeneratedServicer):
 
 
 def add_to_server(servicer: RouterServicer, server: grpc.aio.Server) -> None:
-    """Register the handlers with a server."""
+    """Register the RPC handlers of `servicer` with a gRPC server."""
     add_RouterServiceServicer_to_server(servicer, server)
     link: Handler = grpc.stream_stream_rpc_method_handler(
         servicer.Link, pb.LinkRequest.FromString, pb.LinkRequest.SerializeToString

@@ -11,12 +11,12 @@ from forebay.util.sizes import MEBIBYTE
 
 @dataclass(frozen=True)
 class NameRule:
-    """The thread names that a principal may register."""
+    """A rule for which endpoint (thread) names a client may register, based on its certificate."""
 
     principal: str
     """Glob for the names in a certificate. `*` also matches callers without one."""
     names: Sequence[str]
-    """Globs of thread names."""
+    """Globs of the endpoint (thread) names that the matching clients may register."""
 
 
 @dataclass(frozen=True)
@@ -24,19 +24,20 @@ class OutletLimits:
     """Limits of the output queue to one process or link, in bytes of messages."""
 
     high: int = 8 * MEBIBYTE
-    """Size at which senders are paused."""
+    """Size in bytes of the queued messages at which their senders are paused."""
     low: int = 4 * MEBIBYTE
-    """Size below which senders resume."""
+    """Size in bytes of the queued messages below which paused senders resume."""
     limit: int = 64 * MEBIBYTE
-    """Memory limit.
+    """The memory limit of the output queue, in bytes.
 
-    Further parcels go to the Spill; without one they are refused, and lost unless their sender retransmits them.
-    Multicast, which has no flow control, can reach this limit.
+    Above this limit, messages are spilled to Redis. If no Spill is configured, they are refused, and are lost unless
+    their sender retransmits them. Multicast traffic can reach this limit, because a full queue does not pause its
+    senders.
     """
     stalled: float = 1.0
-    """Seconds for which the queue must stay full before an alarm is raised."""
+    """Seconds after the queue becomes full at which an alarm is raised, unless it has drained below `low` by then."""
     response: int = MEBIBYTE
-    """Target size of one gRPC message. A single parcel may exceed it."""
+    """Target size of one gRPC message. A single batch of messages may exceed it."""
 
 
 @dataclass(frozen=True)
@@ -51,9 +52,9 @@ class RouterSettings:
     missed: int = 3
     """Missed heartbeats after which the other side is considered dead."""
     grace: float = 2.0
-    """Seconds for which messages to unknown threads are held while their processes may be attaching."""
+    """Seconds for which the router buffers messages to unknown endpoints that may be reconnecting."""
     grace_bytes: int = 64 * MEBIBYTE
-    """Maximum total size of the held messages."""
+    """The maximum bytes of messages that the router buffers for endpoints that may be reconnecting."""
     max_processes: int = 10_000
     """Maximum number of attached processes."""
     max_threads: int = 1_000_000
@@ -64,7 +65,7 @@ class RouterSettings:
     """Memory limit of the process."""
     outlets: OutletLimits = field(default_factory=OutletLimits)
     names: Sequence[NameRule] = ()
-    """Thread name rules. If empty, any process may use any name."""
+    """Rules for which client may register which Router thread names. If empty, any client may use any name."""
 
     @property
     def heartbeat_terms(self) -> HeartbeatTerms:

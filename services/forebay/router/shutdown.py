@@ -1,9 +1,12 @@
-"""Stops a router in an order that loses neither messages nor receipts.
+"""Shuts a router down in an order that loses neither messages nor acknowledgements.
 
-1. Subscribers acknowledge their deliveries, and calls get their answers. Processes and links still work.
-2. Peers learn that the processes are moving, and keep their messages from then on.
-3. Processes stop sending, and read what is queued for them.
-4. The links pass on what is left, including the receipts that wait for the processes of a router that stopped before.
+- First, `Subscribe` callers acknowledge their messages, and `Send` and `Request` calls get their answers. Client
+  connections and links to other routers still work normally.
+- Next, the peer routers are told that this router's clients are about to reconnect elsewhere. From then on, the peers
+  buffer the messages for those clients.
+- Then the clients stop sending, and read the messages that are queued for them.
+- Finally, the remaining data is sent to the linked routers. This includes acknowledgements that this router was
+  buffering for the clients of a router that stopped earlier.
 """
 
 import asyncio
@@ -12,13 +15,19 @@ from forebay.router.node import RouterNode
 from forebay.runtime.ending import hand_over, until
 
 WORK_SHARE = 0.8
-"""Part of the grace period for the first step."""
+"""The fraction of the shutdown grace period in which subscribers and running calls may finish their work."""
 STEP_SECONDS = 1.0
-"""Limit of each later step, which only a silent or slow process or link reaches."""
+"""Time limit in seconds for each step of a router's shutdown, after running calls have had time to finish.
+
+A step takes this long only if a client process or linked router is slow or does not answer.
+"""
 
 
 async def finish_work(node: RouterNode, grace: float) -> None:
-    """Return within `grace` seconds, as soon as the router's remaining streams can be ended."""
+    """Finish the router's work in progress, or pass it to other routers, within `grace` seconds.
+
+    Afterwards, the remaining streams can be closed.
+    """
     loop = asyncio.get_running_loop()
     deadline = loop.time() + grace
 
@@ -29,14 +38,14 @@ async def finish_work(node: RouterNode, grace: float) -> None:
     await hand_over(node.gateway.finish(work_seconds), work_seconds)
     await hand_over(node.gateway.give_up(), step_seconds())
 
-    attached = [each for each in node.processes if each.monitored]
-    node.switch.announce_moving([name for each in attached for name in each.threads])
+    attached = [attachment for attachment in node.processes if attachment.monitored]
+    node.switch.announce_moving([name for attachment in attached for name in attachment.threads])
     node.quiesce()
     await hand_over(node.neighbors.flush(), step_seconds())
 
     for attachment in attached:
         attachment.request_stop()
-    await hand_over(until(lambda: all(each.is_quiet for each in attached)), step_seconds())
+    await hand_over(until(lambda: all(attachment.is_quiet for attachment in attached)), step_seconds())
 
     node.neighbors.pass_on_receipts()
     await hand_over(node.neighbors.flush(), step_seconds())

@@ -35,27 +35,34 @@ if TYPE_CHECKING:
 HANDSHAKE_SECONDS = 10.0
 """Time that a connection has for TLS, and then for its hello."""
 MAX_HANDSHAKES = 256
-"""TLS handshakes in progress. Further connections wait in the kernel's backlog."""
+"""Maximum number of TLS handshakes in progress. Further connections wait in the kernel's backlog."""
 SLOW_HANDSHAKE_SECONDS = 2.0
-"""Age of the oldest handshake at which waiting for that limit is reported."""
+"""Age of the oldest TLS handshake at which the router reports that new connections have to wait."""
 _WILDCARDS = ("0.0.0.0", "::")  # noqa: S104 only compared
 
 log = structlog.stdlib.get_logger(__name__)
 
 Connection = FrameConnection[pb.AttachRequest]
 Attach = Callable[[pb.AttachRequest, Connection, Caller, str], Awaitable[None]]
-"""Serves a stream, given its first request, the rest, its caller and the kind of socket."""
+"""The type of the callback that serves a client's `Attach` stream on a Unix or TCP socket.
+
+Its arguments are the first request, the connection that yields the later requests, the caller's identity and the kind
+of socket.
+"""
 
 
 class SocketListeners:
-    """Accepts `Attach` streams, with the TLS, access rules and limits of the gRPC server."""
+    """Accepts connections from client processes on plain Unix and TCP sockets, as an alternative to gRPC.
+
+    The gRPC server's TLS settings, access rules and limits apply to them too.
+    """
 
     def __init__(self, server: GrpcServerInfo, attach: Attach) -> None:
         self._server = server
         self._attach = attach
         self._id = secrets.token_bytes(16)
         self._grpc = parse_address(server.settings.listen)
-        # Not the host's instance, which reports each renewal only once, to gRPC.
+        # Use a separate `CertificateDirectory`: the host's instance reports each renewal only once, to gRPC.
         self._tls = SocketTls(CertificateDirectory(server.settings.tls), server=True) if server.settings.tls else None
         self._listeners: dict[str, Acceptor] = {}
         self._handshakes: dict[socket.socket, float] = {}

@@ -42,7 +42,11 @@ def retry_settings(retry: LinkRetry) -> RetrySettings:
 
 
 def domain_rules(spec: RouterSpec, replicas: str = "") -> Sequence[DomainRule]:
-    """Convert `spec.domains`, and admit the Router's own pods, whose certificate has the name `replicas`."""
+    """Convert the Router's `spec.domains` to the rules for which routers may link to it.
+
+    If there are any rules, one more is added that lets the Router's own pods link to each other. `replicas` is the name
+    in their certificate; if it is empty, no rule is added.
+    """
     rules = tuple(DomainRule(rule.domain, rule.principals) for rule in spec.domains)
     return (*rules, DomainRule(spec.domain, (replicas,))) if rules and replicas else rules
 
@@ -52,7 +56,7 @@ def link_settings(link: RouterLink, aliases: Mapping[str, str]) -> LinkSettings:
     spec = link.spec
     return LinkSettings(
         name=link.metadata.name,
-        addresses=tuple(with_alias(each, aliases) for each in spec.addresses),
+        addresses=tuple(with_alias(address, aliases) for address in spec.addresses),
         udp=spec.transport is LinkTransport.UDP,
         cost=spec.cost,
         domain=spec.domain,

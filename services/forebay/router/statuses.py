@@ -43,7 +43,7 @@ def link_statuses(node: RouterNode) -> list[pb.LinkStatus]:
             router, name = (settings.addresses[0], "") if settings.peer else ("", settings.name)
             found.append(pb.LinkStatus(router=router, domain=settings.domain, problem=dialer.problem, name=name))
     suspended = node.dialers.suspended
-    return [*found, *(pb.LinkStatus(domain=each.domain, name=each.name, suspended=True) for each in suspended)]
+    return [*found, *(pb.LinkStatus(domain=link.domain, name=link.name, suspended=True) for link in suspended)]
 
 
 def link_status(neighbor: Neighbor, name: str) -> pb.LinkStatus:

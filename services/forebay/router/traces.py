@@ -11,14 +11,14 @@ from forebay.protocols.router.message import ENVELOPE_BYTES
 from forebay.runtime.grpc.response_size import receive_limit
 
 MAX_QUEUED = 1000
-"""Unread messages per trace, above which the oldest are skipped."""
+"""Maximum number of message copies that wait for one `Trace` client. Beyond this, the oldest are discarded."""
 
 
 class Trace:
-    """The unread messages of one `Trace` call."""
+    """Buffers copies of forwarded messages for one `Trace` call, until its client reads them."""
 
     def __init__(self, address: str, wake: Callable[[], None], max_response_bytes: int = 0) -> None:
-        """`address` selects a thread or group; if empty, all messages are traced."""
+        """Create a trace of the thread or group at `address`, or of all messages if `address` is empty."""
         self._address = address
         self._wake = wake
         self._max_bytes = receive_limit(max_response_bytes) - ENVELOPE_BYTES
@@ -26,7 +26,7 @@ class Trace:
         self._missed = 0
 
     def record(self, parcel: pb.Parcel, next_hop: str) -> None:
-        """Queue a parcel's messages if they match the address."""
+        """Queue a batch's messages for the trace if they match its address."""
         if self._address and self._address not in (parcel.sender, parcel.recipient):
             return
         self._messages.extend(_traced(parcel, next_hop, self._max_bytes))
@@ -46,7 +46,7 @@ class Trace:
 
 
 class Tracer:
-    """All active traces."""
+    """Copies the messages that the router forwards to all running `Trace` calls."""
 
     def __init__(self) -> None:
         self._traces: set[Trace] = set()
@@ -55,13 +55,17 @@ class Tracer:
         return bool(self._traces)
 
     def record(self, parcel: pb.Parcel, next_hop: str) -> None:
-        """Pass a parcel to every trace. `next_hop` is a process, a router or a drop notice."""
+        """Copy a batch of messages to all running `Trace` calls.
+
+        `next_hop` is the name of the process, router or slow thread that gets the batch or, if it was dropped, the
+        reason.
+        """
         for trace in self._traces:
             trace.record(parcel, next_hop)
 
     @contextmanager
     def watched(self, trace: Trace) -> Iterator[None]:
-        """Feed a trace while the context is open."""
+        """Copy forwarded messages to a `Trace` call for as long as the context is open."""
         self._traces.add(trace)
         try:
             yield

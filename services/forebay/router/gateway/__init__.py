@@ -1,1 +1,5 @@
-"""Serves `Send`, `Request` and `Subscribe` with threads that the router hosts on behalf of their callers."""
+"""Serves the `Send`, `Request` and `Subscribe` RPCs, for callers that host no endpoints themselves.
+
+The router runs a Router thread (a named message endpoint) on behalf of each caller, which sends and receives its
+messages.
+"""

@@ -1,4 +1,7 @@
-"""Encodes the deliveries of a `Subscribe` stream, in a fraction of the time that the generated classes take."""
+"""A fast protobuf encoder for the responses of a `Subscribe` stream.
+
+It writes the bytes directly, which takes a fraction of the time that the generated protobuf classes need.
+"""
 
 from collections.abc import Sequence
 from functools import lru_cache
@@ -14,7 +17,7 @@ _DELIVERIES = pb.SubscribeResponse.DELIVERIES_FIELD_NUMBER
 
 
 def build_response(first_id: int, messages: Sequence[tuple[Header, bytes]]) -> pb.SubscribeResponse:
-    """Return deliveries with consecutive IDs, given the header and the serialized content of each message."""
+    """Build a `Subscribe` response from (header, serialized content) pairs, with IDs from `first_id`."""
     ids = varints(first_id, len(messages), _ID_TAG)
     deliveries = [
         b"".join((encoded_id, _envelope(head), field_header(_MESSAGE, len(content)), content))

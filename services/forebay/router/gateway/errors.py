@@ -33,7 +33,10 @@ _REGISTRATION_ERRORS: dict[int, type[ServiceError]] = {
 
 @contextmanager
 def checking(field: str) -> Iterator[None]:
-    """Report an invalid name or message, or a refused registration, as an error of a request's field."""
+    """Convert errors in the `with` block to gRPC errors that name the request field `field`.
+
+    This covers invalid names, invalid messages, and refusals to register a Router thread.
+    """
     try:
         yield
     except CoreError as error:
@@ -43,9 +46,10 @@ def checking(field: str) -> Iterator[None]:
 
 
 def undelivered_error(errors: Mapping[int, BaseException], total: int) -> ServiceError:
-    """Return the error of a call, given those of its messages by index.
+    """Build the gRPC error for a call in which some of the `total` messages failed.
 
-    The status is UNKNOWN unless every message was dropped, so that a retry policy cannot duplicate any.
+    `errors` maps the index of each failed message to its error. Unless every message was definitely dropped, the status
+    code is UNKNOWN. This keeps a client's retry policy from resending messages that may have been delivered.
     """
     dropped = {index: error for index, error in errors.items() if isinstance(error, DroppedError)}
     facts = {

@@ -1,4 +1,8 @@
-"""Starts and ends the processes and threads that act for the callers of `Send`, `Request` and `Subscribe`."""
+"""Manages the endpoints that the router runs for the callers of `Send`, `Request` and `Subscribe`.
+
+These endpoints (Router threads) live in client processes that are embedded in the router. This module starts and stops
+both.
+"""
 
 import asyncio
 import secrets
@@ -30,14 +34,20 @@ from forebay.runtime.errors import PermissionDeniedError, ServiceError
 
 DEFAULT_NAME = "rpc"
 IDLE_SECONDS = 60.0
-"""Time after which an unused sending thread ends."""
+"""Seconds after which the router stops an unused endpoint that serves `Send` or `Request` calls."""
 ANNOUNCE_SECONDS = 1.0
-"""Longest wait for the other routers to release a subscriber's name, which it needs to subscribe there."""
+"""Maximum seconds that a stopping router waits for other routers to learn that a subscriber has left.
+
+Until they have learned it, the subscriber cannot register the same name at another router.
+"""
 _STOPPING = Failure(DROP_NO_NETWORK, "the router is shutting down: call again")
 
 Principals = tuple[str, ...]
 SenderKey = tuple[str, str, int]
-"""Sender, recipient and distribution. Each has its own thread, so that a full recipient pauses no other calls."""
+"""Identifies the endpoint for `Send` and `Request` calls: (sender, recipient, distribution mode).
+
+Each key has its own endpoint, so that a full recipient does not pause the calls to other recipients.
+"""
 
 
 @dataclass
@@ -49,7 +59,11 @@ class _Sender:
 
 @dataclass
 class _Caller:
-    """The sending threads of one certificate."""
+    """The state that the router keeps for all `Send` and `Request` callers with the same certificate.
+
+    It consists of a client process embedded in the router, and the endpoints through which that process sends their
+    messages.
+    """
 
     process: EmbeddedProcess
     started: asyncio.Future[EmbeddedProcess]
@@ -57,7 +71,12 @@ class _Caller:
 
 
 class Gateway:
-    """Carries out the simple RPCs. Every method raises `ServiceError` for a call that fails."""
+    """Serves the `Send`, `Request` and `Subscribe` RPCs for callers that use plain gRPC.
+
+    The router runs a Router thread (message endpoint) on each caller's behalf.
+
+    Every method raises `ServiceError` for a call that fails.
+    """
 
     def __init__(self, switch: Switch, processes: ProcessTable, neighbors: NeighborTable) -> None:
         self._neighbors = neighbors
@@ -69,7 +88,7 @@ class Gateway:
         self._swept = switch.clock.monotonic()
 
     async def send(self, request: pb.SendRequest, principals: Principals) -> pb.SendResponse:
-        """Send messages, and wait for their receipts."""
+        """Serve a `Send` call: send its messages, and wait until all of them are acknowledged."""
         check_send(request)
         async with self._sender(request, principals) as thread:
             return await send(thread, request)
@@ -84,7 +103,7 @@ class Gateway:
     async def _sender(
         self, request: pb.SendRequest | pb.RequestRequest, principals: Principals
     ) -> AsyncIterator[Thread]:
-        """Lend the thread for a call, starting it if needed."""
+        """Provide the sending thread for a call, starting it if needed."""
         prefix = request.sender or DEFAULT_NAME
         with checking("sender"):
             check_name("thread", prefix)
@@ -154,7 +173,10 @@ class Gateway:
     async def _send_away(
         self, subscriber: Subscriber, thread: Thread, process: EmbeddedProcess, start: pb.Subscription
     ) -> None:
-        """Remove a subscriber of a stopping router, so that further messages wait for its next subscription."""
+        """Disconnect a subscriber because this router is stopping.
+
+        Further messages for the subscriber are made to wait until it has subscribed again.
+        """
         process.transport.receive_pending()
         subscriber.close(thread)
         self._switch.awaited_groups.update(start.groups)
@@ -167,13 +189,20 @@ class Gateway:
         await hand_over(self._neighbors.flush(), ANNOUNCE_SECONDS)
 
     def _retire(self, process: EmbeddedProcess) -> None:
-        """End a process in the background, because its call may have been cancelled."""
+        """Shut down an embedded client process in a background task.
+
+        The gRPC call that used the process may have been cancelled, so it cannot await the shutdown itself.
+        """
         task = asyncio.create_task(process.__aexit__(None, None, None))
         self._retiring.add(task)
         task.add_done_callback(self._retiring.discard)
 
     def tick(self) -> None:
-        """End idle sending threads, and the processes that have none left."""
+        """Stop the idle Router threads that the gateway started in order to send for gRPC callers.
+
+        A thread that is paused by its recipient is kept. A caller's in-process client is closed once it has no threads
+        left.
+        """
         now = self._switch.clock.monotonic()
         if now - self._swept < IDLE_SECONDS / 4:
             return
@@ -189,7 +218,11 @@ class Gateway:
                 self._retire(self._callers.pop(principals).process)
 
     async def finish(self, seconds: float) -> None:
-        """Wait until all deliveries are acknowledged and all calls answered. The caller gives up after `seconds`."""
+        """At shutdown, wait until subscribers have acknowledged their messages and all calls are answered.
+
+        This method does not time out by itself. `seconds` tells the subscribers' streams how long the caller will wait
+        for it.
+        """
         senders = {thread.address for caller in self._callers.values() for thread in caller.process.threads.values()}
         stop = Stop(
             self._switch.clock.monotonic() + seconds,
@@ -207,7 +240,10 @@ class Gateway:
         await until(lambda: not self._has_calls())
 
     async def give_up(self) -> None:
-        """End the remaining subscriptions, and fail the calls that still wait for a member of a group."""
+        """At shutdown, close the remaining `Subscribe` streams.
+
+        Also fail the `Send` and `Request` calls whose load-balanced messages are still waiting for a group member.
+        """
         self.end_subscriptions()
         self._withdraw_jobs()
         await until(lambda: not (self._subscribers or self._retiring))
@@ -228,7 +264,7 @@ class Gateway:
             subscriber.end()
 
     async def close(self) -> None:
-        """End all processes."""
+        """Shut down the client processes that the router runs internally on behalf of gRPC callers."""
         while self._callers:
             _, caller = self._callers.popitem()
             await caller.started

@@ -1,4 +1,7 @@
-"""Remembers the direct messages that a moving subscriber leaves for its next subscription."""
+"""Tracks the messages that a stopping router postpones until a subscriber has reconnected.
+
+This applies to messages that are addressed to the subscriber's own name, and not to a group.
+"""
 
 from dataclasses import dataclass, field
 
@@ -9,7 +12,10 @@ from forebay.protocols.router.message import Message
 from forebay.protocols.router.receipts import receipt_for
 
 MAX_KEPT_BYTES = 64 << 20
-"""Size of the kept messages above which only their senders have further ones."""
+"""Maximum total size in bytes of the postponed messages of which a stopping router keeps copies.
+
+Beyond this, a postponed message exists only at its sender, which retransmits it later.
+"""
 MESSAGE_OVERHEAD = 500
 """Approximate memory of a kept message without its body."""
 
@@ -17,14 +23,19 @@ MESSAGE_OVERHEAD = 500
 @dataclass(slots=True)
 class _Left:
     first: int
-    """The lowest sequence number."""
+    """The sequence number of this sender's first postponed message, from which it must retransmit."""
     kept: dict[Message, Settle] = field(default_factory=dict)
     nbytes: int = 0
     is_complete: bool = True
 
 
 class LeftMessages:
-    """Their senders get no receipts, and retransmit them. Copies are kept in case a later request cannot wait."""
+    """Tracks the messages that a stopping router postpones until a subscriber has reconnected elsewhere.
+
+    The messages are not acknowledged, so their senders retransmit them later. Copies are kept here as well. If the same
+    sender then sends a request that would expire before the subscriber reconnects, the copies are delivered first,
+    followed by the request, which preserves the order.
+    """
 
     def __init__(self, settlements: Settlements) -> None:
         self._settlements = settlements
@@ -32,12 +43,19 @@ class LeftMessages:
         self._nbytes = 0
 
     def precede(self, message: Message) -> bool:
-        """Return whether an earlier message of the same sender has been left."""
+        """Return whether this message would overtake a postponed message from the same sender.
+
+        A stopping router postpones messages until their subscriber has reconnected.
+        """
         left = self._streams.get(stream_of(message))
         return left is not None and left.first <= message.sequence
 
     def add(self, message: Message) -> None:
-        """Leave an unsettled message."""
+        """Postpone a message until the subscriber has reconnected, by leaving it unacknowledged.
+
+        A copy is kept, in case it has to be delivered here after all, if it fits into `MAX_KEPT_BYTES` and can be
+        acknowledged separately.
+        """
         left = self._streams.setdefault(stream_of(message), _Left(message.sequence))
         left.first = min(left.first, message.sequence)
         # The stream can end in the middle of a parcel that was taken back. An older sender would lose the rest.
@@ -52,7 +70,11 @@ class LeftMessages:
             self._nbytes += size
 
     def take_back(self, stream: StreamId) -> list[Message]:
-        """Return all messages of a sender, which are then unsettled again, or none if some were not kept."""
+        """Remove and return one sender's postponed messages, so that they can be delivered now after all.
+
+        This is possible only if a copy of every such message was kept. If not, they all stay postponed, and the result
+        is an empty list.
+        """
         if not self._streams[stream].is_complete:
             return []
         left = self._streams.pop(stream)
@@ -63,7 +85,10 @@ class LeftMessages:
         return list(left.kept)
 
     def gaps(self, recipient: str) -> list[pb.Receipt]:
-        """Return receipts that ask for the messages. Their senders would wait for many seconds."""
+        """Return a negative acknowledgement for each sender that has postponed messages.
+
+        It makes the sender retransmit those messages immediately, instead of after a timeout.
+        """
         parcels = (
             pb.Parcel(sender=sender, recipient=recipient, incarnation=incarnation, first=left.first, count=1)
             for (sender, incarnation), left in self._streams.items()
@@ -72,5 +97,5 @@ class LeftMessages:
 
 
 def stream_of(message: Message) -> StreamId:
-    """Return the sequence of one sender to which a message belongs."""
+    """Return the sender and its incarnation, which identify the ordered stream that a message belongs to."""
     return message.sender, message.head.incarnation

@@ -1,20 +1,23 @@
-"""Decides which messages a subscriber still gets while its router stops, and disposes of the others.
+"""Decides which messages a `Subscribe` stream still delivers while its router is shutting down.
 
-The stream lasts until its deliveries are acknowledged, or until the router's time is up. While a delivery from before
-the stop keeps it open, the subscriber also gets what could not wait: broadcasts, and requests that would expire before
-it could return. It gets a load-balanced request only if it has capacity, and no member that stays can take it. To keep
-the order, it first gets the messages of the same sender that such a request is waiting behind.
+The stream stays open until the subscriber has acknowledged its messages, or until the shutdown deadline. While a
+message from before the shutdown is unacknowledged, the subscriber also receives the new messages that cannot wait for
+it to reconnect. These are broadcasts, and requests that would expire first. It receives a load-balanced request only if
+it has capacity and no group member outside this router's subscribers can take the request. To preserve the order, the
+sender's earlier messages are delivered before such a request.
 
-The first request waits for half of its remaining time, because its delivery could prolong a stream that is about to
-end. The subscriber then gets one message, and more as it acknowledges them, because they may be waiting behind the
-earlier delivery.
+The first such request is delayed for half of the time until its deadline. The stream may be about to end, and a new
+delivery would keep it open. After that delay, the subscriber gets one message, and gets more only as it acknowledges
+them. The reason is that the subscriber may still be busy with the old message, in which case new messages would only
+queue up there.
 
-Of the other messages:
+All other messages are treated as follows:
 
-- Load-balanced ones return to their senders, which choose another member or wait for one.
-- Those to the subscriber's own name stay with their senders, which retransmit them when the stream has ended.
-- Broadcasts are counted as missed.
-- Any that could not be sent again safely, such as the rest of a partly delivered parcel, are still delivered.
+- Load-balanced messages are handed back to their senders, which choose another group member or wait for one.
+- Messages addressed to the subscriber's own name stay unacknowledged. Their senders retransmit them after the stream
+  has ended.
+- Broadcasts are dropped and counted as missed.
+- Messages that could not be retransmitted safely, such as the rest of a partly delivered batch, are still delivered.
 """
 
 import math
@@ -34,24 +37,36 @@ from forebay.router.gateway.unacknowledged import UnacknowledgedDeliveries
 from forebay.runtime.clock import Clock
 
 LAST_SECONDS = 0.5
-"""The end of the router's time, in which it only waits for acknowledgements."""
+"""The length in seconds of the last phase of a router's shutdown.
+
+In this phase, a `Subscribe` stream accepts no new work and only waits for its subscriber's acknowledgements.
+"""
 RETURN_SECONDS = 2.0
-"""Time that a subscriber needs to subscribe again, and its senders to find it."""
+"""Estimated seconds for a subscriber to reconnect to another router and be found by its senders."""
 
 
 class Stop(NamedTuple):
-    """The terms on which a router stops."""
+    """The details of a router's shutdown, such as its deadline, that a `Subscribe` stream needs."""
 
     deadline: float
-    """The monotonic time at which the remaining streams are ended."""
+    """The monotonic time at which the stopping router closes the `Subscribe` streams that are still open."""
     senders: Container[str]
-    """The threads that stop with the router, and so cannot retransmit afterwards."""
+    """The addresses of the sending endpoints that run inside this router.
+
+    They stop together with the router, so they cannot retransmit a message later.
+    """
     has_staying_member: Callable[[str], bool]
-    """Tells whether a group has a member other than the subscribers of this router."""
+    """A callback that says whether a group keeps a member after this router has stopped.
+
+    Members that are `Subscribe` streams of this router do not count.
+    """
 
 
 class Move:
-    """Takes the thread of one subscriber from `MOVING` to the end of its stream."""
+    """Decides which messages a `Subscribe` stream still delivers while its router is shutting down.
+
+    The other messages can wait until the subscriber has moved to another router, or go to other group members.
+    """
 
     def __init__(
         self,
@@ -65,7 +80,7 @@ class Move:
         is_subscriber_full: Callable[[], bool],
     ) -> None:
         self.is_drained = False
-        """Whether the subscriber has sent `drain` since the move began."""
+        """Whether the subscriber has asked, since the router began to shut down, to be sent no more messages."""
         self._thread = thread
         self._stop = stop
         self._deliveries = deliveries
@@ -75,21 +90,35 @@ class Move:
         self._is_subscriber_full = is_subscriber_full
         self._last_earlier_id = deliveries.last_id
         self._acknowledged = 0
-        """Number of the later deliveries that have been acknowledged."""
+        """Number of messages that were delivered during the router's shutdown and have since been acknowledged."""
         self._left = LeftMessages(thread.settlements)
         self._deadlines_behind: dict[Hashable, float] = {}
-        """By `_line_of`: the deadline of a request that cannot wait, and has yet to reach the front of that line."""
+        """The deadlines of requests that could expire while queued behind earlier messages of their sender.
+
+        The key identifies a sequence of messages that must stay in order. The earlier messages of that sequence are
+        treated as having the same deadline, so that they are delivered in time.
+        """
         self._returned: set[tuple[str, str]] = set()
-        """The senders and names of the jobs that wait for the next subscription."""
+        """The (sender, message name) pairs for which load-balanced messages were handed back to the sender.
+
+        The sender keeps these messages until the subscriber has reconnected or another group member takes them.
+        """
         self._unserved: set[tuple[str, str]] = set()
-        """The senders and names of the jobs that the filters of the staying members exclude."""
+        """The (sender, message name) pairs of load-balanced messages that no other group member will take.
+
+        The group has members that outlast this router's shutdown, but their filters do not accept the message name.
+        """
         self._hold_ends = math.inf
         thread.settlements.member.defers = self._defers
         thread.advance(MOVING)
         thread.return_jobs()
 
     def update(self) -> None:
-        """Stop the intake once the subscriber drains, the earlier deliveries are acknowledged, or time is short."""
+        """Stop accepting new messages for the subscriber if its stream is ready to close at shutdown.
+
+        The stream is ready in any of three cases: the subscriber has asked for no more messages, it has acknowledged
+        every message from before the shutdown, or the shutdown deadline is near.
+        """
         if self._thread.state is not MOVING:
             return
         has_earlier = self._deliveries.oldest_id <= self._last_earlier_id
@@ -104,12 +133,20 @@ class Move:
         self._thread.settlements.member.answer_deferred()
 
     def is_full(self) -> bool:
-        """Return whether the subscriber has more unacknowledged deliveries of this move than it has acknowledged."""
+        """Return whether to pause deliveries to the subscriber during the router's shutdown.
+
+        Deliveries pause while the subscriber has acknowledged fewer than half of the messages that it was sent since
+        the shutdown began. This no longer applies once the stream has stopped accepting new messages.
+        """
         unacknowledged = self._deliveries.last_id - self._last_earlier_id - self._acknowledged
         return self._thread.state is MOVING and unacknowledged > self._acknowledged
 
     def skips(self, message: Message) -> bool:
-        """Dispose of a message that the subscriber does not get, and return whether it is one."""
+        """Withhold `message` from the subscriber if the router's shutdown requires it, and return whether it did so.
+
+        A withheld broadcast is counted as dropped. Any other withheld message is handed back to its sender, postponed,
+        or, if it cannot wait, queued again behind its sender's postponed messages.
+        """
         self.update()
         if message.head.flags & MULTICAST:
             return self._skips_broadcast()
@@ -118,32 +155,50 @@ class Move:
         return self._skips_direct(message)
 
     def note_delivery(self, message: Message) -> None:
-        """Record that the subscriber gets a message. After the request, the rest of its line can wait again."""
+        """Record that `message` is being delivered to the subscriber during the router's shutdown.
+
+        A request that is about to expire makes the messages queued ahead of it urgent too. Once that request is
+        delivered, its sender's messages are no longer treated as urgent, and can be postponed again.
+        """
         if self._is_too_soon(message.head.deadline or math.inf):
             self._deadlines_behind.pop(self._line_of(message), None)
 
     def holds(self, message: Message) -> bool:
-        """Return whether a message that is not skipped has to wait, in case the stream ends in time for it."""
+        """Return whether to delay, for now, a request that would expire during the router's shutdown.
+
+        The stream may end soon, in which case the subscriber gets the request from another router. The delay lasts at
+        most half of the time until the request's deadline.
+        """
         if not (self._cannot_wait(message) and self._can_leave(message)):
             return False
         self._limit_hold([message, *self._thread.queue.messages()])
         return self._clock.monotonic() < self._hold_ends
 
     def return_stuck_jobs(self) -> None:
-        """Return the queued jobs to their senders, where they wait for the end of the hold."""
+        """Hand the subscriber's queued load-balanced messages back to their senders, during a shutdown.
+
+        If deliveries are currently being delayed, also shorten that delay as needed, so that no queued request waits
+        for more than half of the time until its deadline.
+        """
         if self._clock.monotonic() < self._hold_ends < math.inf:
             self._limit_hold(self._thread.queue.messages())
         self._thread.return_jobs()
 
     def _limit_hold(self, waiting: Iterable[Message]) -> None:
-        """Let no request wait for more than half of its remaining time."""
+        """Shorten the delay of deliveries during a shutdown, to suit the messages in `waiting`.
+
+        No request among them may be delayed for more than half of the time until its deadline.
+        """
         self._limit_hold_for(min(map(self._deadline_of, waiting), default=math.inf))
 
     def _limit_hold_for(self, deadline: float) -> None:
         self._hold_ends = min(self._hold_ends, (self._clock.monotonic() + deadline) / 2)
 
     def gaps(self) -> list[pb.Receipt]:
-        """Return receipts that ask for the messages that were left."""
+        """Return negative acknowledgements for the messages that were postponed during the router's shutdown.
+
+        They make the senders retransmit those messages, so that the subscriber gets them after it reconnects.
+        """
         return self._left.gaps(self._thread.address)
 
     def _skips_broadcast(self) -> bool:
@@ -164,7 +219,11 @@ class Move:
         return True
 
     def _defers(self, probe: pb.Parcel) -> bool:
-        """Return whether the jobs that would follow the answer to a probe would only be returned."""
+        """Return whether to postpone the answer to `probe`, a sender's search for group members.
+
+        An answer would make the sender send messages to this subscriber. It is postponed while those messages would
+        only be handed back because the router is shutting down.
+        """
         group, _ = split(probe.recipient)
         jobs = probe.sender, probe.probe_name
         if probe.flags & RETRANSMITTED and self._stop.has_staying_member(group):
@@ -199,7 +258,11 @@ class Move:
         return True
 
     def _queue_behind_left(self, request: Message) -> bool:
-        """Queue the messages that were left before a request, and then the request. Return False if that fails."""
+        """Put a sender's postponed messages back into the delivery queue, followed by its `request`.
+
+        The request expires too soon to be postponed, and must not overtake those messages. Return False, and queue
+        nothing, if no complete copy of the postponed messages was kept.
+        """
         stream = stream_of(request)
         if earlier := self._left.take_back(stream):
             self._deadlines_behind[stream] = request.head.deadline
@@ -210,28 +273,38 @@ class Move:
         return self._is_named and not direct.head.flags & SENT_ONCE and direct.sender not in self._stop.senders
 
     def _can_leave(self, message: Message) -> bool:
-        """Return whether a message could still go to the next subscription."""
+        """Return whether the stopping router can leave a message undelivered, because its sender will resend it."""
         settlements = self._thread.settlements
         if settlements.group_of(message):
             return settlements.is_returnable(message)
         return self._is_retransmitted_later(message) and settlements.is_retained(message)
 
     def _cannot_wait(self, message: Message) -> bool:
-        """Return whether a message has to be delivered now, for its own sake or for that of a request behind it."""
+        """Return whether `message` must be delivered before the subscriber reconnects to another router.
+
+        That is so if it is a request that would expire by then, or if such a request is queued behind it.
+        """
         return self._is_too_soon(self._deadline_of(message))
 
     def _is_too_soon(self, deadline: float) -> bool:
-        """Return whether a request would expire before the subscriber has returned, and can still be delivered."""
+        """Return whether a request with this deadline would expire before the subscriber reconnects.
+
+        The result is always False once the stream has stopped accepting new messages.
+        """
         return self._thread.state is MOVING and deadline < self._stop.deadline + RETURN_SECONDS
 
     def _deadline_of(self, message: Message) -> float:
-        """Return the deadline of a message, or that of a request behind it if that is earlier and has not passed."""
+        """Return the time by which `message` must be delivered, or infinity if there is no limit.
+
+        This is normally its own deadline. If an unexpired request with an earlier deadline is queued behind it, that
+        request's deadline applies.
+        """
         deadline = message.head.deadline or math.inf
         behind = self._deadlines_behind.get(self._line_of(message), 0)
         return min(deadline, behind) if behind > self._clock.monotonic() else deadline
 
     def _line_of(self, message: Message) -> Hashable:
-        """Return what a message has in common with those that cannot overtake it."""
+        """Return a message's ordering key. Messages with equal keys must be delivered in order."""
         is_job = self._thread.settlements.group_of(message)
         return (message.sender, message.name) if is_job else stream_of(message)
 

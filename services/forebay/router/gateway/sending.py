@@ -1,4 +1,4 @@
-"""Validates `Send` and `Request` calls, and carries them out with a thread."""
+"""Validates `Send` and `Request` calls, and sends their messages through an in-router endpoint."""
 
 import asyncio
 from functools import partial
@@ -18,10 +18,10 @@ from forebay.runtime.errors import DeadlineExceededError, invalid_field
 from forebay.runtime.grpc.interceptor import time_remaining
 
 MAX_MESSAGES = 1000
-"""Messages per `Send` call."""
+"""Maximum number of messages in one `Send` call."""
 MAX_MESSAGE_NAME_LENGTH = 255
 _FRAMING_BYTES = 16
-"""What a parcel adds to a message: its tag, its length and a correlation number."""
+"""Bytes that batching adds to a message, for its protobuf tag, its length and a correlation number."""
 
 
 def check_send(request: pb.SendRequest) -> None:
@@ -73,11 +73,14 @@ def check_message(field: str, message: pb.Message) -> None:
 
 
 class _Outcomes:
-    """Collects the outcomes of a call's messages, which is much cheaper than a future for each."""
+    """Collects the success or failure of each message in one `Send` call.
+
+    This is much cheaper than a future for each message.
+    """
 
     def __init__(self, messages: int) -> None:
         self.failures: dict[int, Failure] = {}
-        """By the index of the message."""
+        """The failure of each failed message, by its index in the call."""
         self.complete = asyncio.Event()
         self._awaited = messages
 
@@ -90,7 +93,10 @@ class _Outcomes:
 
 
 async def send(thread: Thread, request: pb.SendRequest) -> pb.SendResponse:
-    """Send the messages, and wait for their receipts. Raises `ServiceError` if any has none."""
+    """Send the messages of a `Send` call through `thread`, and wait until they are acknowledged.
+
+    Raises `ServiceError` if any message is dropped or its outcome is unknown.
+    """
     outcomes = _Outcomes(len(request.messages))
     markers: list[Marker] = []
     post = None
@@ -126,7 +132,10 @@ def _batch_sender(thread: Thread, request: pb.SendRequest) -> TrackedSend:
 
 
 async def request_reply(thread: Thread, request: pb.RequestRequest) -> pb.RequestResponse:
-    """Send a request, and wait for its reply until the call ends. Raises `ServiceError` if it is lost."""
+    """Send the message of a `Request` call, and wait for the reply until the gRPC call's deadline.
+
+    Raises `ServiceError` if the request is dropped, has an unknown outcome or times out.
+    """
     if thread.gate.paused:
         await thread.drain()
     message = request.message

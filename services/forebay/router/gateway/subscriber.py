@@ -1,6 +1,6 @@
-"""Runs one `Subscribe` stream: passes a thread's messages to the caller, and applies its acknowledgements.
+"""Serves one `Subscribe` stream: sends messages to the caller and applies its acknowledgements.
 
-`move` says what becomes of them when the router stops.
+The module `move` decides what happens to these messages when the router shuts down.
 """
 
 import asyncio
@@ -29,7 +29,10 @@ MAX_PREFETCH = 10_000
 MAX_UNACKNOWLEDGED_BYTES = 64 << 20
 """Size of the unacknowledged deliveries at which a subscriber gets no more, whatever its prefetch."""
 DRAIN_POLL_SECONDS = 0.05
-"""Interval at which a draining subscriber is checked. Requests also leave its queue by expiring."""
+"""The interval in seconds at which a closing `Subscribe` stream checks whether it has finished.
+
+Polling is needed because queued requests can expire without any event that would wake the stream.
+"""
 _ENDED = Failure(DROP_SHUTDOWN, "the subscriber disconnected before it got this message")
 _UNACKNOWLEDGED = Failure(OUTCOME_UNKNOWN, "the router stopped before the subscriber acknowledged this message")
 
@@ -48,12 +51,15 @@ def check_subscription(start: pb.Subscription, max_groups: int) -> None:
 
 
 class Subscriber:
-    """The handler of a thread with manual acknowledgement, whose messages the caller handles."""
+    """Serves one `Subscribe` stream: passes an endpoint's messages to the gRPC caller to acknowledge."""
 
     def __init__(
         self, start: pb.Subscription, outgoing: RequestBuffer, has_backlog: Callable[[], bool], clock: Clock
     ) -> None:
-        """`has_backlog` tells whether the router still has messages for the subscriber."""
+        """Create the state of one `Subscribe` stream.
+
+        `has_backlog` returns whether the router still has queued messages for the stream.
+        """
         self._has_backlog = has_backlog
         self._prefetch = start.prefetch or DEFAULT_PREFETCH
         self._max_bytes = receive_limit(start.max_response_bytes) - ENVELOPE_BYTES
@@ -62,7 +68,7 @@ class Subscriber:
         self._clock = clock
         self._deliveries = UnacknowledgedDeliveries()
         self._unwritten: list[tuple[Header, bytes]] = []
-        """The headers and contents of the latest deliveries."""
+        """The headers and contents of the deliveries that have not been written to the stream yet."""
         self._unwritten_bytes = 0
         self._wakeup = asyncio.Event()
         self._capacity = asyncio.Event()
@@ -71,12 +77,19 @@ class Subscriber:
         self._announces_stop = start.announce_stop
         self._stop: Stop | None = None
         self._held: list[Message] = []
-        """The request that waits for the end of the stream, if any."""
+        """A list that contains the message whose delivery is being delayed during a shutdown, or is empty.
+
+        The delivery is delayed because the stream may end soon, and the subscriber can then get the message from
+        another router.
+        """
         self.move: Move | None = None
-        """Set if the stream ends because the router stops, so that the caller will subscribe again."""
+        """Decides which messages this stream still delivers while the router shuts down; None until then.
+
+        If it is set, the stream ends with an error that asks the caller to subscribe again, unless it was drained.
+        """
 
     async def handle(self, thread: Thread, message: Message) -> None:
-        """Queue a delivery, and hold back the next message until the caller has capacity for it."""
+        """Queue a message for the gRPC caller, and then wait until the caller has capacity for another one."""
         if self.move and not await self._passes(thread, self.move, message):
             return
         content = content_of(message).SerializeToString()
@@ -95,7 +108,10 @@ class Subscriber:
             await self._capacity.wait()
 
     async def _passes(self, thread: Thread, move: Move, message: Message) -> bool:
-        """Return whether a moving subscriber gets a message, which may have to wait for that decision."""
+        """Return whether to deliver `message` to the subscriber although the router is shutting down.
+
+        For a request that expires soon, this may first wait for some time, to see whether the stream ends.
+        """
         try:
             while not move.skips(message):
                 if not move.holds(message):
@@ -125,7 +141,7 @@ class Subscriber:
         )
 
     def finish(self, stop: Stop) -> None:
-        """End the stream once its deliveries are acknowledged."""
+        """Tell the stream that its router is stopping, so it ends once its deliveries are acknowledged."""
         self._stop = stop
         self._wakeup.set()
 
@@ -145,7 +161,10 @@ class Subscriber:
         requests: AsyncIterator[pb.SubscribeRequest],
         write: Write,
     ) -> None:
-        """Serve the stream until the caller closes or has drained it. Call `close` next. Raises `ServiceError`."""
+        """Deliver messages on the `Subscribe` stream until the caller closes it or has finished draining it.
+
+        Call `close` afterwards. Raises `ServiceError`.
+        """
         reading = asyncio.ensure_future(self._read(thread, requests))
         reading.add_done_callback(lambda _: self._wakeup.set())
         thread.ended.add_done_callback(lambda _: self._wakeup.set())
@@ -180,7 +199,10 @@ class Subscriber:
             reading.cancel()
 
     async def _poll(self) -> None:
-        """Wait briefly for a change. Without one, the queued jobs of a moving subscriber are stuck, so return them."""
+        """Wait up to `DRAIN_POLL_SECONDS` for activity on the stream.
+
+        If there is none and the router is shutting down, hand the queued load-balanced messages back to their senders.
+        """
         try:
             async with asyncio.timeout(DRAIN_POLL_SECONDS):
                 await self._wakeup.wait()
@@ -209,7 +231,10 @@ class Subscriber:
             await write(part)
 
     def close(self, thread: Thread) -> None:
-        """Stop the thread, and report the messages that the caller has not acknowledged."""
+        """Stop the Router thread that received messages for this stream.
+
+        The senders of unacknowledged messages are told that the subscriber has gone.
+        """
         thread.stop()
         self._capacity.set()
         for delivery_id in self._unwritten_ids():

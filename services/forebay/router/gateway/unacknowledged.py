@@ -6,7 +6,7 @@ from forebay.protocols.router.message import Message
 
 
 class UnacknowledgedDeliveries:
-    """Numbers the deliveries of a stream, and holds their messages until they are acknowledged."""
+    """Numbers each message delivered on a `Subscribe` stream, and keeps it until it is acknowledged."""
 
     def __init__(self) -> None:
         self.last_id = 0
@@ -16,17 +16,23 @@ class UnacknowledgedDeliveries:
 
     @property
     def oldest_id(self) -> float:
-        """Infinite if all deliveries are acknowledged."""
+        """The ID of the oldest unacknowledged delivery, or infinity if there is none."""
         return next(iter(self.by_id), math.inf)
 
     def add(self, message: Message, size: int) -> None:
-        """Record a delivery, whose ID becomes `last_id`."""
+        """Record a message that is being delivered to the subscriber.
+
+        It gets the next delivery ID, which is stored in `last_id`.
+        """
         self.last_id += 1
         self.by_id[self.last_id] = message, size
         self.nbytes += size
 
     def acknowledge(self, delivery_id: int) -> Message | None:
-        """Remove a delivery and return its message, or None if the ID is unknown."""
+        """Remove and return the message that the subscriber has acknowledged.
+
+        Return None for an unknown delivery ID.
+        """
         if (delivery := self.by_id.pop(delivery_id, None)) is None:
             return None
         message, size = delivery

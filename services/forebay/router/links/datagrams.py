@@ -1,8 +1,11 @@
-"""The UDP wire format of links: authenticated datagrams, and the sessions of protocol version 1.
+"""The wire format of UDP links between routers: authenticated datagrams, and protocol version 1.
 
-The caller sends INIT and receives a cookie that it must include from then on, so replaying recorded datagrams cannot
-open a session. Both carry the sender's protocol version. If both routers have version 2, they use `segments`.
-Otherwise messages are numbered per session and direction, fragmented, and retransmitted on request (NACK).
+The connecting router sends an INIT datagram and receives a COOKIE datagram. It must include that cookie in all later
+datagrams, so an attacker cannot open a session by replaying recorded traffic.
+
+INIT and COOKIE each state their sender's protocol version. If both routers support version 2, the session uses the
+module `segments`. In version 1, messages are numbered per session and direction and split into fragments, and the
+receiver requests missing fragments with a NACK.
 """
 
 import hashlib
@@ -16,19 +19,26 @@ from typing import NamedTuple
 MAGIC = b"FR1"
 MAC_BYTES = 16
 VERSION = 2
-"""Sent as the `sequence` of INIT and COOKIE, which version 1 leaves at 0 and ignores."""
+"""The version of the UDP link protocol.
+
+The handshake datagrams INIT and COOKIE carry it in their `sequence` field. Routers with version 1 send 0 in that field,
+and ignore it.
+"""
 FRAGMENT_BYTES = 1200
 """Payload per datagram, small enough for common path MTUs."""
 MAX_FRAGMENTS = 20_000
-"""Fragments per message, which limits a message to 24 MB."""
+"""Maximum number of datagrams into which one message is split. This limits a message to 24 MB."""
 RETAINED_MESSAGES = 64
 """Recent messages that are retained for retransmission."""
 NACK_SECONDS = 0.05
 """Silence after which missing fragments are requested, and the interval between such requests."""
 SKIP_SECONDS = 3.0
-"""Time after which an incomplete message is skipped. The link window then retransmits its contents."""
+"""Seconds after which the receiver gives up on a message whose fragments have not all arrived.
+
+The sending router later retransmits the contents, because they stay unacknowledged.
+"""
 MAX_NACKED = 500
-"""Fragments requested in one NACK."""
+"""Maximum number of missing fragments that one negative acknowledgement (NACK) asks for."""
 
 _HEADER = struct.Struct("!3sBBQQIHH")
 HEADER, PAYLOAD = slice(_HEADER.size), slice(_HEADER.size, -MAC_BYTES)
@@ -61,7 +71,10 @@ class Datagram(NamedTuple):
 
     kind: Kind
     caller: bool
-    """Whether the session's initiator sent it. This prevents reflection."""
+    """Whether the datagram was sent by the router that opened the session.
+
+    This flag keeps an attacker from reflecting a datagram back to its own sender.
+    """
     session: int
     """Session ID, chosen by the caller."""
     cookie: int
@@ -78,7 +91,7 @@ class DatagramCodec:
     """Encodes and verifies datagrams with a keyed BLAKE2b MAC. It does not encrypt them."""
 
     def __init__(self, key: bytes) -> None:
-        """`key` is a shared secret of 1 to 64 bytes."""
+        """Create a codec for `key`, a shared secret of 1 to 64 bytes."""
         self._keyed = hashlib.blake2b(key=key, digest_size=MAC_BYTES)
 
     @staticmethod
@@ -109,7 +122,7 @@ class DatagramCodec:
 
 
 class Fragmenter:
-    """The sending half of a version 1 session."""
+    """Splits outgoing messages into datagrams and resends missing ones, in version 1 of the UDP link protocol."""
 
     def __init__(self, caller: bool, session: int, cookie: int) -> None:
         self._blank = Datagram(Kind.DATA, caller, session, cookie)
@@ -154,10 +167,10 @@ class _Partial:
 
 
 class Reassembler:
-    """The receiving half of a version 1 session."""
+    """Joins received datagrams into messages and requests missing ones, in version 1 of the UDP link protocol."""
 
     def __init__(self, caller: bool, session: int, cookie: int) -> None:
-        """`caller` is whether the other side initiated the session."""
+        """Create the receiving half. `caller` is whether the other side initiated the session."""
         self._blank = Datagram(Kind.NACK, not caller, session, cookie)
         self._expected = 1
         self._highest = 0
@@ -204,7 +217,10 @@ class Reassembler:
         return found
 
     def skip(self, now: float) -> list[bytes]:
-        """Skip the next message if it has been incomplete for too long, and return those that can then be delivered."""
+        """Give up on the next expected message if its fragments have been incomplete for `SKIP_SECONDS`.
+
+        Return the complete later messages that were waiting for it.
+        """
         partial = self._partial.get(self._expected)
         if partial is None or now - partial.since < SKIP_SECONDS:
             return []

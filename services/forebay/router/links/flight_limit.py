@@ -11,14 +11,18 @@ MIN_BYTES = 16 * 1024
 MAX_BYTES = 32 * 1024 * 1024
 TARGET_SECONDS = 0.5
 TARGET_ROUND_TRIPS = 4
-"""The limit is what the link delivers in `TARGET_SECONDS` plus this many round trips, which covers loss recovery."""
+"""The number of round trips' worth of data that a link may have unacknowledged.
+
+The limit on unacknowledged bytes is the amount that the link delivers in `TARGET_SECONDS` plus this many round trips.
+The extra round trips keep the link busy while it recovers from a lost packet.
+"""
 FRAMES_PER_LIMIT = 8
 MIN_FRAME_BYTES = 4096
 MAX_FRAME_BYTES = 1024 * 1024
 
 
 class FlightLimit:
-    """The measurements of one stream, and the limits that follow from them."""
+    """An adaptive limit on the unacknowledged bytes of one connection between routers."""
 
     def __init__(self) -> None:
         self.rtt = RttEstimator()
@@ -28,11 +32,17 @@ class FlightLimit:
 
     @property
     def frame_bytes(self) -> int:
-        """The target size of a frame, small enough that each arrives well within a heartbeat interval."""
+        """The target size in bytes of one frame on the link.
+
+        It is small enough for a frame to arrive well within a heartbeat interval.
+        """
         return min(max(self.nbytes // FRAMES_PER_LIMIT, MIN_FRAME_BYTES), MAX_FRAME_BYTES)
 
     def acknowledged(self, size: int, elapsed: float, *, limited: bool) -> None:
-        """Adjust the limit after `size` bytes took `elapsed` seconds. It grows only if it `limited` the sender."""
+        """Adjust the limit on bytes in flight after `size` bytes were acknowledged in `elapsed` seconds.
+
+        The limit grows only if it had restricted sending (`limited`).
+        """
         self.rtt.update(elapsed)
         target = TARGET_SECONDS + TARGET_ROUND_TRIPS * self.rtt.minimum + self.incoming_delay.seconds
         change = 1.0 if 2 * elapsed <= target else target / elapsed - 1

@@ -10,7 +10,7 @@ from forebay.router.outlet import Outlet
 from forebay.router.settings import OutletLimits
 
 PARCEL_OVERHEAD = 64
-"""Approximate bytes of a parcel's addresses and numbers."""
+"""Approximate bytes that addresses and sequence numbers add to a batch of messages."""
 
 _Identity = tuple[str, str, int, int, int, int]
 
@@ -21,27 +21,35 @@ def _identity(parcel: pb.Parcel) -> _Identity:
 
 
 class LinkOutlet(Outlet):
-    """Keeps each sender's parcels in order, and gives all senders the same byte rate (self-clocked fair queueing).
+    """The output queue to a linked router, which shares the link's bandwidth equally among the senders.
 
-    It discards a copy of a parcel that the link is still going to deliver. On a slow link, a sender's retransmission
-    timer can expire long before its parcels have had their turn.
+    It uses self-clocked fair queueing, and keeps each sender's messages in order.
+
+    On a slow link, a sender may time out and retransmit a batch while the original is still waiting here or in transit.
+    The queue discards such retransmissions.
     """
 
     def __init__(self, name: str, limits: OutletLimits) -> None:
         super().__init__(name, limits)
         self.batch_bytes = limits.response
-        """Target size of the next freight, if below that of the limits."""
+        """Target size in bytes of the messages in the next frame to the other router.
+
+        `limits.response` applies if it is smaller.
+        """
         self.taken_bytes = 0
-        """Approximate size of the parcels in the last freight that had any."""
+        """Approximate size in bytes of the messages that were most recently taken from this queue for one frame."""
         self._heap: list[tuple[int, int, int, str, pb.Parcel]] = []
-        """The virtual time at which each parcel is due, in bytes per sender; its arrival order, size and sender."""
+        """A heap of the queued batches: (virtual finish time in bytes, arrival order, size, sender, batch)."""
         self._order = count()
         self._virtual_time = 0
         self._last_due: dict[str, int] = {}
         self._held: set[_Identity] = set()
 
     def parcel(self, parcel: pb.Parcel) -> None:
-        """Queue a parcel, unless it is a copy."""
+        """Queue a batch of messages for the other router.
+
+        A retransmission is ignored while the original is still queued or unacknowledged on this link.
+        """
         sender, size = parcel.sender, len(parcel.messages)
         if parcel.count:
             if (identity := _identity(parcel)) in self._held:
@@ -54,7 +62,10 @@ class LinkOutlet(Outlet):
         self._added(size)
 
     def delivered(self, parcels: Iterable[pb.Parcel]) -> None:
-        """Accept copies again of parcels that the other router has acknowledged."""
+        """Record that the other router has acknowledged these message batches.
+
+        Until now, retransmissions of them were ignored as duplicates; from now on they are queued.
+        """
         self._held.difference_update(map(_identity, parcels))
 
     def _has_parcels(self) -> bool:

@@ -16,7 +16,10 @@ class LinkStream:
     """
 
     def __init__(self, neighbors: NeighborTable, neighbor: Neighbor, clock: Clock, *, reliable: bool = True) -> None:
-        """`neighbor` must just have been opened for this stream. `reliable` is false if it can lose messages."""
+        """Attach a new link stream to the linked router `neighbor`.
+
+        `reliable` is False if the transport can lose messages.
+        """
         neighbor.window.reliable = reliable
         self._neighbors = neighbors
         self._neighbor = neighbor
@@ -38,7 +41,10 @@ class LinkStream:
     async def pump(
         self, incoming: AsyncIterator[pb.LinkRequest], write: Callable[[pb.LinkRequest], Awaitable[None]]
     ) -> None:
-        """Like `run`, but write the messages. `end` also interrupts a write, which a dead connection blocks."""
+        """Exchange messages with the other router: handle `incoming`, and pass outgoing messages to `write`.
+
+        Calling `end` interrupts this even during a write, because a write to a dead connection would block.
+        """
         try:
             async with asyncio.timeout(None) as self._deadline, aclosing(self.run(incoming)) as outgoing:
                 async for request in outgoing:

@@ -1,13 +1,20 @@
-"""State of all linked routers, and the exchange of threads, routes, alarms and messages with them.
+"""Tracks the linked routers, and exchanges endpoint names, routes, alarms and messages with them.
 
-A link fails in two stages, so that a short outage loses nothing:
+A link fails in two stages, so that a short outage loses no messages:
 
-- It is suspect when its connection closes or its heartbeats are missed. New messages take another route, or wait.
-- It is down when it stays suspect beyond its retry time, when all retransmissions have failed, or when the other router
-  acknowledges nothing for `STALL_SECONDS`.
-- Its unsent messages are then rerouted, or dropped with a notice if there is no other route.
-- Its unacknowledged messages may have arrived. Their senders retransmit them if there is another route. Otherwise, or
-  if they are sent only once, their outcome is reported as unknown.
+- The link becomes "suspect" when its connection closes or its heartbeats stop. New messages then take another route, or
+  wait.
+- The link is "down" when it stays suspect for longer than its retry time plus a few round trips, when all
+  retransmissions have failed, or when the other router acknowledges nothing for `STALL_SECONDS` plus the heartbeat
+  timeout.
+
+When a link goes down, its unsent messages are rerouted. If there is no other route, they are dropped and their senders
+are notified, unless their recipients appear during a grace period.
+
+Messages that were sent but not acknowledged may have arrived. Their senders retransmit them if there is another route.
+If there is none, or if a message must not be retransmitted, its sender is told that the outcome is unknown.
+
+Broadcasts to a group of this domain, whether sent or not, are discarded without notifying their senders.
 """
 
 import asyncio
@@ -43,27 +50,48 @@ if TYPE_CHECKING:
 ITSELF = "ITSELF"
 """Error reason when a router has dialed its own address."""
 MAX_SILENCE_ALLOWANCE = 10.0
-"""Limit of the seconds that a slow link may be silent in addition to the missed heartbeats."""
+"""Maximum extra seconds that are added to the heartbeat timeout of a link with a long round trip."""
 MAX_SILENCE_DOUBLINGS = 4
 ACK_FRAMES = 8
-"""At least one in this many frames is acknowledged at once."""
+"""Every frame whose number is a multiple of this is acknowledged at once.
+
+The acknowledgements of other frames may be delayed.
+"""
 SMALL_BYTES = 1024
-"""Size up to which `ACK_FRAMES` requests or replies fit in the lowest flight limit."""
+"""A request or reply of up to this many bytes counts as small.
+
+If a frame from another router carries only one small request or reply, its acknowledgement may be delayed.
+"""
 STALL_SECONDS = 120.0
-"""Time after which a router is down that sends heartbeats but acknowledges nothing."""
+"""Seconds, on top of the heartbeat timeout, after which a linked router is down if it acknowledges nothing.
+
+This applies to a router that still sends heartbeats.
+"""
 RECONNECT_ROUND_TRIPS = 8
-"""Round trips that a lost link gets in addition to its retry settings, for the handshakes of a new stream."""
+"""The number of round-trip times added to the timeout for reconnecting a broken link.
+
+They allow for the handshakes of the new connection.
+"""
 REMEMBER_SECONDS = 600.0
-"""How long the frame numbers of an abandoned router are remembered. It may return and retransmit."""
+"""Seconds for which to remember which frames were received from a router whose link was removed.
+
+That router may reconnect and retransmit frames, which must then be recognized as duplicates.
+"""
 MAX_CUTS = 10_000
-"""Lost peers and domains that are remembered, so that they get the crash notices that they have missed."""
+"""Maximum number of disconnected routers and domains for which the time of the disconnect is remembered.
+
+When one of them reconnects, it is sent the crash notices that it has missed since then.
+"""
 REPEATS_PER_TICK = 25
-"""Missed crash notices that are sent at once. Each goes to every process, so thousands would stall the other router."""
+"""Maximum number of missed crash notices that are resent to a linked router per timer tick.
+
+That router forwards each notice to all of its client processes, so thousands at once would stall it.
+"""
 
 log = structlog.stdlib.get_logger(__name__)
 
 Key = tuple[str, str]
-"""Domain and router."""
+"""The domain and the router name that identify a neighbor."""
 
 
 class LinkState(enum.Enum):
@@ -71,7 +99,7 @@ class LinkState(enum.Enum):
 
     UP = "up"
     SUSPECT = "suspect"
-    """The stream was lost. Messages are queued in case a new one arrives soon."""
+    """The connection to the other router was lost. Messages for it are queued, in case it reconnects soon."""
     DOWN = "down"
 
 
@@ -85,35 +113,48 @@ class Neighbor:
         self.domain = hello.domain
         self.incarnation = hello.incarnation
         self.inside = hello.domain == neighbors.domain
-        """Whether it is a peer, i.e. in this router's domain."""
+        """Whether the neighbor is a peer, i.e. in this router's domain."""
         self.outlet = outlet
         self.state = LinkState.DOWN
         self.link = 0
-        """Link number of the stream in use."""
+        """The ID of the current connection (stream) to this neighboring router."""
         self.principals: tuple[str, ...] | None = None
-        """The names with which it opened that stream; None if this router opened it."""
+        """The names in the other router's certificate, if it opened the current connection.
+
+        None if this router opened it.
+        """
         self.cost = hello.cost
         self.last_heard = 0.0
         self.wanted = True
-        """False once the last outgoing link to it is removed. Its loss then raises no alarm."""
+        """Whether the loss of this neighbor raises an alarm. False once the last outgoing link to it is removed."""
         self.lost_at = 0.0
         """Monotonic time at which the last stream was lost."""
         self.end: Callable[[], None] = lambda: None
-        """Ends the stream in use."""
+        """Callback that ends the current stream."""
         self.heartbeat = hello.heartbeat_ms / 1000
-        """Seconds between its heartbeats; 0 if unknown."""
+        """Seconds between the neighbor's heartbeats; 0 if unknown."""
         self.silent_streams = 0
-        """Streams that were ended for silence since the last frame arrived."""
+        """Number of connections to the linked router that were closed for silence since its last frame arrived."""
         self.window = SendWindow(retry, secrets.randbits(63), fragments=hello.fragments)
         self.overrides_retry = False
-        """Whether its retry settings are those of an outgoing link, not the router's."""
+        """Whether a configured outgoing link has set its own retry settings for this neighboring router.
+
+        If False, the defaults for all links apply.
+        """
         self.incoming = ReceiveWindow()
         self.cut_at: float | None = None
-        """Monotonic time at which an earlier link was cut, until the neighbor has acknowledged the news of that."""
+        """The monotonic time at which the previous link to this router broke, or None.
+
+        The outage is reported to the other router, so that it can resend the crash notices from that period. The value
+        is cleared once that router has acknowledged the report.
+        """
         self.may_catch_up = hello.late_obituaries
-        """Whether it can be sent the crash notices of a cut, which happens once."""
+        """Whether the other router can still be sent the crash notices that it missed during an outage.
+
+        This is False if that router does not support late notices, or has already been sent them.
+        """
         self.missed: deque[CrashRecord] = deque()
-        """Those of them that are still to be sent."""
+        """The notices about crashed processes that this linked router has missed and has yet to be sent."""
         self.clock_lead_ms = 0
         """How far a peer's clock is ahead of this router's; 0 if unknown."""
         self._neighbors = neighbors
@@ -121,14 +162,18 @@ class Neighbor:
         self._routes: pb.RouteChanges | None = None
         self._alarms: list[pb.Alarm] = []
         self._must_write = False
-        """Whether an acknowledgement or a heartbeat is due."""
+        """Whether an acknowledgement or a heartbeat must be sent to the linked router, even without data."""
 
     def __repr__(self) -> str:
         return f"<Neighbor {self.router}@{self.domain} {self.state.value}>"
 
     @property
     def side(self) -> Key:
-        """What a cut separates from this router. A link to another domain may return at any of its routers."""
+        """The key under which an outage of this link is recorded until the link is restored.
+
+        For a router in the same domain, the key identifies that router. For a router in another domain, it identifies
+        only the domain, because the link may be restored through any router of that domain.
+        """
         return self.domain, self.router if self.inside else ""
 
     # Sending.
@@ -147,7 +192,7 @@ class Neighbor:
         self.outlet.wake()
 
     def send_routes(self, routes: list[pb.Route]) -> None:
-        """Queue the complete list of advertised routes."""
+        """Queue a message that advertises `routes` to the other router, replacing all earlier advertisements."""
         self._routes = pb.RouteChanges(routes=routes)
         self.outlet.wake()
 
@@ -187,7 +232,10 @@ class Neighbor:
         return self.window.ready and self.outlet.is_empty and not self._threads.ByteSize()
 
     def group_changed(self, group: str, *, here: bool) -> None:
-        """Queue a change of local group membership, replacing any queued change of that group."""
+        """Tell the peer router that a group has gained its first member at this router, or lost its last.
+
+        `here` is True for the former. An unsent update about the same group is replaced.
+        """
         for names in (self._threads.groups_added, self._threads.groups_removed):
             if group in names:
                 names.remove(group)
@@ -212,7 +260,7 @@ class Neighbor:
         return request
 
     def _fill_window(self, now: float) -> None:
-        """Move the next batch of queued data to the window, if there is any."""
+        """Move the next batch of queued messages and routing updates into the link's send window, if there is any."""
         outlet = self.outlet
         threads = self._threads if self.inside and self._threads.ByteSize() else None
         if has_state := bool(threads or self._routes or self._alarms):
@@ -237,7 +285,7 @@ class Neighbor:
         self.last_heard = now
 
     def handle(self, request: pb.LinkRequest, now: float) -> None:
-        """Handle a message from the neighbor."""
+        """Handle what the linked router has sent: its acknowledgements, and any data frame that comes with them."""
         self.last_heard = now
         if sent_ms := request.sent_ms:
             self.window.limit.incoming_delay.update(sent_ms / 1000, now)
@@ -257,9 +305,11 @@ class Neighbor:
             self.outlet.wake()
 
     def _is_urgent(self, frame: pb.LinkRequest) -> bool:
-        """Return whether to acknowledge a frame at once, which costs as much as a message.
+        """Return whether a received frame must be acknowledged immediately.
 
-        For receipts, and for a small request or reply, the acknowledgement waits for other traffic or a tick.
+        A separate acknowledgement costs as much as a message. It is therefore usually delayed for a frame that contains
+        only receipts for earlier messages, or one small request or reply. It is then sent with the next outgoing frame
+        or timer tick.
         """
         if not self.window.reliable or frame.number % ACK_FRAMES == 0:
             return True
@@ -304,9 +354,10 @@ class Neighbor:
         self.outlet.wake()
 
     def silence_limit(self, heartbeat: float, missed: int) -> float:
-        """Return the seconds of silence after which the stream is broken.
+        """Return how many seconds the other router may be silent before the connection counts as broken.
 
-        The limit doubles with each stream that ends that way, in case a frame is too large for a link that has slowed.
+        The timeout doubles each time that a connection is closed for silence, up to `MAX_SILENCE_DOUBLINGS` times. The
+        link may have become so slow that a single large frame takes longer than the timeout to arrive.
         """
         allowance = min(2 * self.window.limit.rtt.timeout, MAX_SILENCE_ALLOWANCE)
         factor = 1 << min(self.silent_streams, MAX_SILENCE_DOUBLINGS)
@@ -314,12 +365,15 @@ class Neighbor:
 
     @property
     def recovery_limit(self) -> float:
-        """Seconds that a lost stream may take to be replaced."""
+        """Seconds to wait for a new connection after losing the one to this router, before the link counts as down."""
         retry, rtt = self.window.retry, self.window.limit.rtt
         return retry.attempts * retry.interval + RECONNECT_ROUND_TRIPS * min(rtt.minimum, rtt.smoothed)
 
     def take_undelivered(self) -> tuple[list[pb.Freight], list[pb.Freight]]:
-        """Remove and return the unacknowledged freight, which may have arrived, and the unsent freight."""
+        """Remove and return this link's undelivered traffic, as two lists.
+
+        The first was transmitted but not acknowledged, and so may have arrived. The second was not completely sent.
+        """
         transmitted, unsent = self.window.abandon()
         while (freight := self.outlet.take()) is not None:
             unsent.append(freight)
@@ -360,19 +414,29 @@ def check_hello(
 
 
 class LocalProcesses(Protocol):
-    """What the links need of the processes that are attached to this router."""
+    """The operations that the links need on the processes that are attached to this router."""
 
     def evict(self, entry: ThreadRecord, problem: str | None) -> None:
-        """Remove a local thread. Without a `problem`, it has only moved to the other router."""
+        """Remove a local named thread whose name now belongs to a thread at another router.
+
+        `problem` describes the conflict, and is None if the same thread has only moved there.
+        """
         ...
 
     def has_returned(self, alarm: pb.Alarm, clock_lead_ms: int) -> bool:
-        """Return whether a peer's alarm is about the crash of a process that has attached here since."""
+        """Return whether a crash alarm from another router is outdated.
+
+        It is if the client process has reconnected to this router since the reported crash. The other router may have
+        noticed that crash only after the reconnect.
+        """
         ...
 
 
 class NeighborTable:
-    """Tracks all neighbors, and applies their updates to the switch. No I/O."""
+    """Tracks the routers that are linked to this one, and updates the routing tables from their messages.
+
+    It does no I/O.
+    """
 
     def __init__(self, switch: Switch, settings: LinksSettings, processes: LocalProcesses, incarnation: int) -> None:
         """`incarnation` is the random ID that this router chose at startup."""
@@ -384,13 +448,20 @@ class NeighborTable:
         self._threads = PeerThreads(switch, processes.evict)
         self._known: dict[Key, Neighbor] = {}
         self._abandoned: dict[tuple[Key, int], tuple[ReceiveWindow, float]] = {}
-        """What was received from abandoned neighbors, by key and incarnation, with the time of expiry."""
+        """The record of received frames for each router whose link was removed, with an expiry time.
+
+        If that router reconnects, the record identifies its retransmitted frames as duplicates. The key is ((domain,
+        router name), incarnation), where the incarnation is an ID that a router chooses at startup.
+        """
         self._table: RouteTable[Neighbor] = RouteTable(self.domain)
         self._best: dict[str, RouteEntry[Neighbor]] = {}
         self._cuts: OrderedDict[Key, float] = OrderedDict()
-        """By `Neighbor.side`: the monotonic time from which on crash notices may not have crossed the link."""
+        """For each disconnected peer or domain, the monotonic time from which it may have missed crash notices."""
         self._alarm_source: Neighbor | None = None
-        """The peer whose alarms are being applied."""
+        """The peer router whose alarm updates are being applied at this moment, or None.
+
+        The updates are not sent back to that router.
+        """
         self._last_heartbeat = switch.clock.monotonic()
         switch.alarms.watch(self._alarm_changed)
         switch.alarms.clock_lead_ms = self._clock_lead_ms
@@ -422,7 +493,11 @@ class NeighborTable:
         return next((neighbor for neighbor in self if neighbor.inside and neighbor.state is LinkState.UP), None)
 
     def pass_on_receipts(self) -> None:
-        """Have a peer hold the receipts of threads that are still between two routers, because nobody repeats them."""
+        """At shutdown, forward to a peer router the acknowledgements buffered for disconnected endpoints.
+
+        The peer keeps them until those endpoints reconnect. They would otherwise be lost, because they are never sent
+        again.
+        """
         if peer := self._any_peer():
             buffer = self._switch.unknown_recipients
             for name in buffer.with_receipts():
@@ -431,7 +506,7 @@ class NeighborTable:
                     peer.outlet.receipt(receipt)
 
     async def flush(self) -> None:
-        """Wait until each linked router has what is queued for it."""
+        """Wait until each linked router has acknowledged what is queued for it, or its link is lost."""
         await asyncio.gather(*(neighbor.flush() for neighbor in self))
 
     def wall_ms(self) -> int:
@@ -439,7 +514,7 @@ class NeighborTable:
         return wall_ms(self._switch.clock)
 
     def hello(self, link: int, cost: int) -> pb.LinkHello:
-        """Return this router's hello."""
+        """Return the hello message with which this router introduces itself on a link."""
         settings = self._switch.settings
         return pb.LinkHello(
             router=settings.router,
@@ -457,10 +532,11 @@ class NeighborTable:
     def open(
         self, hello: pb.LinkHello, principals: Iterable[str] | None, retry: RetrySettings | None = None
     ) -> Neighbor:
-        """Attach a new stream to its neighbor, creating the neighbor if needed.
+        """Register a new connection with the router that sent `hello`, and return that router's `Neighbor`.
 
-        For `principals` and errors, see `check_hello`. `retry` overrides the default retry settings. Also raises
-        `AlreadyExistsError` if a later stream is in use.
+        The `Neighbor` is created if necessary. `retry` overrides the default retry settings. For `principals` and
+        errors, see `check_hello`. Also raises `AlreadyExistsError` if the link is up and this connection is not newer
+        than the one in use.
         """
         self.check(hello, principals)
         key = (hello.domain, hello.router)
@@ -489,7 +565,12 @@ class NeighborTable:
         return neighbor
 
     def _crashes_since(self, neighbor: Neighbor) -> float:
-        """Return the time of the earliest crash that concerns a new neighbor, unless it returns from a cut."""
+        """Return the monotonic time of the earliest process crash to report to a newly linked router.
+
+        A router of this domain is notified of all past crashes, and a router of another domain only of crashes from now
+        on. For a router that does not support late crash notices, the result is infinity. This method is not called for
+        a router that reconnects while its `Neighbor` still exists.
+        """
         if not neighbor.may_catch_up:
             return math.inf  # release 0.7.0 would pass a late notice to processes that started after the crash
         return -math.inf if neighbor.inside else self._switch.clock.monotonic()
@@ -519,7 +600,11 @@ class NeighborTable:
             self.catch_up(neighbor, neighbor.cut_at)
 
     def catch_up(self, neighbor: Neighbor, since: float) -> None:
-        """Send a neighbor the crash notices of a cut. Either side may know of the cut, as the other may be new."""
+        """Send a reconnected router the notices of the process crashes that it missed after `since`.
+
+        Either router may report when the outage began. Both are allowed to, because one of them may have restarted and
+        forgotten the outage. Only the first report counts, and a router that does not support late notices gets none.
+        """
         if neighbor.may_catch_up:
             neighbor.may_catch_up = False
             neighbor.outlet.crashes_since = -math.inf
@@ -540,7 +625,10 @@ class NeighborTable:
             neighbor.send_alarm(alarm)
 
     def lost(self, neighbor: Neighbor, link: int) -> None:
-        """Mark a neighbor as suspect when its stream ends, unless a later stream has replaced it."""
+        """Handle the end of a connection to another router by marking its link as suspect (possibly failed).
+
+        This does nothing if a newer connection has already replaced the connection numbered `link`.
+        """
         if neighbor.link != link or neighbor.state is not LinkState.UP:
             return
         neighbor.state = LinkState.SUSPECT
@@ -550,9 +638,10 @@ class NeighborTable:
         self._select_routes()
 
     def dismiss(self, neighbor: Neighbor) -> None:
-        """Abandon a neighbor whose last outgoing link was removed, unless it is still linked.
+        """Handle the removal of the last configured link to another router.
 
-        Raise no alarm for it.
+        That router is forgotten at once, unless it is still connected. In both cases, the loss of its connection raises
+        no alarm.
         """
         known = self.find(neighbor.domain, neighbor.router)
         if known and known.state is LinkState.UP:
@@ -593,7 +682,7 @@ class NeighborTable:
 
     def _remember_cut(self, neighbor: Neighbor, undelivered: Iterable[pb.Freight]) -> None:
         arrivals = self._switch.crashes.arrivals
-        times = [arrivals.get(each.id) for freight in undelivered for each in freight.obituaries]
+        times = [arrivals.get(notice.id) for freight in undelivered for notice in freight.obituaries]
         times += [record.arrived_at for record in neighbor.missed]
         times += [neighbor.last_heard, neighbor.cut_at, self._cuts.get(neighbor.side)]
         self._cuts[neighbor.side] = min(time for time in times if time is not None)
@@ -605,7 +694,7 @@ class NeighborTable:
     def learn_threads(self, neighbor: Neighbor, changes: pb.ThreadChanges) -> None:
         """Apply a peer's changes of threads and groups."""
         switch, outlet = self._switch, neighbor.outlet
-        # They get as long as the threads of a peer that is lost without notice.
+        # Moving threads get the same grace period as the threads of a peer that is lost without notice.
         switch.unknown_recipients.expect(changes.moving, RESTART_FACTOR, neighbor.recovery_limit)
         self._threads.apply(outlet, neighbor.router, changes)
         if changes.complete:
@@ -626,8 +715,11 @@ class NeighborTable:
         self._select_routes()
 
     def _select_routes(self, newcomer: Neighbor | None = None) -> None:
-        """Select the best routes. Advertise them to all neighbors if they changed, and always to `newcomer`."""
-        best = self._table.best(each for each in self._known.values() if each.state is LinkState.UP)
+        """Recompute the best route to each domain, and advertise the routes to linked routers if changed.
+
+        `newcomer`, a router that has just connected, is sent the routes even if they did not change.
+        """
+        best = self._table.best(neighbor for neighbor in self._known.values() if neighbor.state is LinkState.UP)
         changed = best != self._best
         self._best = best
         self._switch.set_routes({domain: route.link.outlet for domain, route in best.items()})
@@ -636,13 +728,16 @@ class NeighborTable:
                 neighbor.send_routes(advertised_routes(best, neighbor.domain, inside=neighbor.inside))
 
     def learn_alarms(self, neighbor: Neighbor, alarms: Iterable[pb.Alarm]) -> None:
-        """Apply a peer's alarms, and correct those that are outdated."""
+        """Apply the alarm updates that a peer router has sent.
+
+        If an update is outdated, send the newer state of that alarm back to the peer.
+        """
         board = self._switch.alarms
         self._alarm_source = neighbor
         try:
             for alarm in alarms:
                 if alarm.on and board.is_news(alarm) and self._is_over(alarm):
-                    # This ends only that change, not one that follows it beyond another cut.
+                    # End only this revision of the alarm, so that a later one from a disconnected router still applies.
                     end = pb.Alarm(name=alarm.name, origin=alarm.origin, revision=alarm.revision + 1)
                     neighbor.send_alarm(board.merge(end) or end)
                 elif later := board.merge(alarm):
@@ -656,7 +751,10 @@ class NeighborTable:
         return max([0, *leads])
 
     def _is_over(self, alarm: pb.Alarm) -> bool:
-        """Return whether this router knows that the cause of an alarm has ended, although it has just learned of it."""
+        """Return whether an alarm from another router is outdated, judging by what this router knows.
+
+        For example, the alarm may report the crash of a process that has since reconnected here.
+        """
         switch = self._switch
         if alarm.router != switch.settings.router:
             source = self.find(self.domain, alarm.router)
@@ -668,15 +766,19 @@ class NeighborTable:
         return alarm.name in (ALARM_STALLED, ALARM_RECIPIENT_STALLED) or self._processes.has_returned(alarm, 0)
 
     def _alarm_changed(self, alarm: pb.Alarm) -> None:
-        """Tell the peers. A learned change is passed on too, because a peer may be cut off from its source."""
+        """Send an alarm update to the other routers of this domain.
+
+        An update from a peer router is passed on too if it has a revision, because some routers may have no link to
+        that peer.
+        """
         if self._alarm_source and not alarm.revision:
-            return  # it could circulate forever
+            return  # without a revision, it could circulate forever
         for neighbor in self._known.values():
             if neighbor.inside and neighbor.state is LinkState.UP and neighbor is not self._alarm_source:
                 neighbor.send_alarm(alarm)
 
     def learn_freight(self, neighbor: Neighbor, freight: pb.Freight) -> None:
-        """Forward the parcels, signals, receipts and crash notices that a neighbor sent."""
+        """Forward the messages, signals, receipts and crash notices that a neighbor sent."""
         switch, outlet = self._switch, neighbor.outlet
         parcels = freight.parcels
         if not neighbor.inside:
@@ -724,7 +826,10 @@ class NeighborTable:
         self._abandon(neighbor)
 
     def beat(self) -> None:
-        """Send heartbeats and end silent streams. Call once per heartbeat interval."""
+        """Send a heartbeat to each linked router, and close the connections that have been silent for too long.
+
+        Call this once per heartbeat interval.
+        """
         now, heartbeat = self._switch.clock.monotonic(), self._switch.settings.heartbeat
         late = max(0.0, now - self._last_heartbeat - heartbeat)
         self._last_heartbeat = now

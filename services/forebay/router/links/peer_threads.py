@@ -1,4 +1,4 @@
-"""The threads that each peer has announced, and the choice among threads of one name."""
+"""Tracks the named threads that each peer router has announced, and resolves duplicate names."""
 
 from collections.abc import Callable
 
@@ -12,21 +12,22 @@ Evict = Callable[[ThreadRecord, str | None], None]
 
 
 class PeerThreads:
-    """Keeps the registry in step with the peers' lists.
+    """Updates the registry from the endpoint (Router thread) names that its peer routers announce.
 
-    Several routers can claim a name after a cut. The one that loses withdraws its claim, so the others need not judge:
-    they use the latest claim, and fall back on another when that is withdrawn.
+    After a network partition, several routers may announce the same name. Those routers resolve the conflict
+    themselves, and the loser withdraws its announcement. Every other router simply uses the latest announcement, and
+    falls back to an earlier one if the latest is withdrawn.
     """
 
     def __init__(self, switch: Switch, evict: Evict) -> None:
         self._switch = switch
         self._evict = evict
         self._claims: dict[Outlet, dict[str, ThreadRecord]] = {}
-        """The threads of each peer whose link is up."""
+        """The threads that each connected peer router has announced."""
         switch.on_vacated = self._fall_back
 
     def apply(self, outlet: Outlet, router: str, changes: pb.ThreadChanges) -> None:
-        """Apply the changes of threads that the peer behind `outlet` has sent."""
+        """Apply the thread changes that a peer router has sent. `outlet` is the output queue to that router."""
         if changes.complete:
             self._claims[outlet] = {}
             named = {entry.name for entry in changes.added}
@@ -46,7 +47,11 @@ class PeerThreads:
             self._switch.forget_thread(name, outlet)
 
     def distrust(self, outlet: Outlet) -> None:
-        """Stop falling back on a peer whose stream has ended. Its next stream brings a complete list."""
+        """Forget which endpoint names a peer router has announced, because its connection was lost.
+
+        If another router withdraws one of these names, the name is then not reassigned to the disconnected peer. The
+        peer's endpoints stay in the registry, and it sends a complete new list when it reconnects.
+        """
         self._claims.pop(outlet, None)
 
     def _fall_back(self, name: str) -> None:
@@ -61,11 +66,15 @@ class PeerThreads:
         if known is None or known.outlet not in switch.outlets or self._yields(known, entry):
             switch.learn_thread(entry)
         else:
-            # The peer may have heard of this thread before its own arrived there, and then has not compared them.
+            # Announce the local thread again: the peer may have heard of it before its own registered, and not compared
+            # them.
             switch.add_thread(known)
 
     def _yields(self, ours: ThreadRecord, theirs: ThreadRecord) -> bool:
-        """Remove a local thread if it has moved to the peer or is the younger of two, and return whether it was."""
+        """Resolve a conflict between a local named thread and another router's thread of the same name.
+
+        Remove the local thread, and return True, if it has moved to that router or was registered later.
+        """
         is_ours_earlier = (ours.since_ms, ours.router) < (theirs.since_ms, theirs.router)
         if ours.incarnation == theirs.incarnation:
             if is_ours_earlier:

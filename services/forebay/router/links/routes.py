@@ -31,7 +31,7 @@ class RouteTable(Generic[L]):
     """The routes that each link advertises."""
 
     def __init__(self, domain: str) -> None:
-        """`domain` is this router's domain."""
+        """Create an empty table for a router in `domain`."""
         self._domain = domain
         self._offers: dict[L, list[RouteEntry[L]]] = {}
 
@@ -42,7 +42,7 @@ class RouteTable(Generic[L]):
         self._offers[link] = [direct, *filter(self._usable, onward)]
 
     def inside(self, link: L, routes: Iterable[pb.Route]) -> None:
-        """Set the routes that a peer advertises."""
+        """Replace the routes through a link to a router of the same domain with those that it now advertises."""
         entries = (RouteEntry(link, tuple(route.path), route.cost + PEER_COST, outside=False) for route in routes)
         self._offers[link] = list(filter(self._usable, entries))
 
@@ -69,7 +69,10 @@ class RouteTable(Generic[L]):
 
 
 def advertised_routes(best: dict[str, RouteEntry[L]], domain: str, *, inside: bool) -> list[pb.Route]:
-    """Return the routes to advertise to a router of `domain`. Peers get only those that leave the domain from here."""
+    """Return the routes to advertise to a linked router in `domain`.
+
+    A router of this domain (`inside`) gets only the routes whose first hop leads directly to another domain.
+    """
     return [
         pb.Route(domain=destination, path=entry.path, cost=entry.cost)
         for destination, entry in sorted(best.items())

@@ -1,7 +1,8 @@
-"""A reliable message stream over datagrams, with selective acknowledgements and congestion control. No I/O.
+"""A reliable message stream over UDP, with selective acknowledgements and congestion control.
 
-Each message is prefixed with its length, and the resulting bytes are cut into numbered segments. Every datagram starts
-with a counter that is never repeated, so that a replayed one is neither a sign of life nor a change of address.
+Each message is prefixed with its length, and the resulting byte stream is cut into numbered segments. Every datagram
+also starts with a counter that is never reused. A replayed datagram can therefore be recognized, and is not taken as
+evidence that the peer is alive or has changed its address. This module does no I/O.
 """
 
 import struct
@@ -13,28 +14,42 @@ from forebay.router.links.datagrams import FRAGMENT_BYTES, OVERHEAD_BYTES, Kind
 from forebay.router.links.window import MAX_CONTENTS_BYTES, LinkProtocolError
 
 _HEADER = struct.Struct("!QQ")
-"""The counter, and the number of the segment or, in an acknowledgement, of the first missing one."""
+"""The layout of a datagram's header, which has two numbers.
+
+The first counts the datagrams sent. The second is the number of the data segment or, in an acknowledgement, of the
+first missing segment.
+"""
 _TIME = struct.Struct("!Q")
-"""Follows in an acknowledgement: when the last segment arrived, in monotonic microseconds. A bitmap comes next."""
+"""The field after an acknowledgement's header: the last segment's arrival time in monotonic microseconds.
+
+A bitmap of the segments that were received early follows it.
+"""
 _LENGTH = struct.Struct("!I")
 
 SEGMENT_BYTES = FRAGMENT_BYTES - _HEADER.size
 MAX_SEGMENTS = 8192
-"""How far a segment may be ahead of the first missing one. A bitmap of this size fits in one acknowledgement."""
+"""Maximum number of segments that may be sent beyond the first unacknowledged one.
+
+An acknowledgement has one bit for each of them, and a bitmap of this size fits into one datagram.
+"""
 PROMPT_SEGMENTS = 8
-"""The first segments are acknowledged at once, so that the sender measures the true round-trip time."""
+"""Number of initial segments that are acknowledged at once, so that the sender measures the true round-trip time."""
 ACK_SEGMENTS = 16
 MIN_ACK_SECONDS, MAX_ACK_SECONDS = 0.002, 0.02
-"""An acknowledgement is sent after `ACK_SEGMENTS` segments, or a quarter of a round trip within these limits."""
+"""The lower and upper bound, in seconds, on how long an acknowledgement is delayed.
+
+Within these bounds, the delay is normally a quarter of the round-trip time. An acknowledgement is sent earlier if
+`ACK_SEGMENTS` segments have arrived.
+"""
 
 
 class SegmentStream:
-    """Both directions of one session."""
+    """The sending and receiving state of one UDP session."""
 
     def __init__(self) -> None:
         self.path = CongestionController(FRAGMENT_BYTES + OVERHEAD_BYTES)
         self.highest_counter = 0
-        """Increases with each datagram that is newer than all earlier ones."""
+        """The highest datagram counter received so far."""
         self._counter = 0
         self._flight: LossDetector[int] = LossDetector(self.path)
         self._ack_delay = QueueingDelay()
@@ -44,14 +59,14 @@ class SegmentStream:
         self._acknowledged = 0
         """The first segment that the other side is missing."""
         self._acknowledged_mask = 0
-        """Bit n is set if it has segment `_acknowledged + n`."""
+        """Bitmap of acknowledged segments: bit n is set if the other side has segment `_acknowledged + n`."""
         self._expected = 0
         self._early: dict[int, bytes] = {}
         self._early_mask = 0
-        """Bit n is set if `_early` has segment `_expected + n`."""
+        """Bitmap of segments received early: bit n is set if `_early` has segment `_expected + n`."""
         self._received = bytearray()
         self._needed = _LENGTH.size
-        """Size of `_received` at which the next message can be complete."""
+        """The number of bytes that the receive buffer must contain before the next message can be parsed."""
         self._unacknowledged = 0
         self._arrived_at = 0.0
         self.ack_at = inf

@@ -24,11 +24,11 @@ class LinkSettings:
     udp: bool = False
     """Use UDP with the shared key instead of gRPC, for networks with high loss and latency."""
     cost: int = 1
-    """The route with the lowest total cost is used."""
+    """Cost of the link. The route with the lowest total cost is used."""
     domain: str = ""
     """The domain that the other router must be in; empty for any."""
     retry: RetrySettings | None = None
-    """Overrides `LinksSettings.retry`."""
+    """Retry settings that override `LinksSettings.retry` for this link."""
     server_name: str = ""
     """Name expected in the other router's certificate; defaults to the host of its address."""
     peer: bool = False
@@ -39,7 +39,7 @@ class LinkSettings:
 
 @dataclass(frozen=True)
 class DomainRule:
-    """The principals that may link on behalf of a domain."""
+    """An access rule that says which certificate names may open a link as a router of a given domain."""
 
     domain: str
     """Glob for the domain name."""
@@ -66,9 +66,10 @@ class LinksSettings:
     access: Sequence[DomainRule] = ()
     """Rules for incoming links. If empty, any router with a valid certificate may link."""
     retry: RetrySettings = field(default_factory=RetrySettings)
-    """Default retry settings.
+    """The retry settings for links that do not specify their own.
 
-    `attempts` times `interval` is also the time to wait for a lost link before its messages are rerouted or dropped.
+    They also determine how long a broken link has to reconnect, which is `attempts` times `interval` seconds plus a
+    few round trips. After that time, its messages are rerouted or dropped.
     """
     backoff: BackoffSettings = field(default_factory=lambda: BackoffSettings(0.2, 5.0))
     """Delays between connection attempts."""
@@ -84,7 +85,11 @@ class LinksSettings:
         return [*peers, *self.links]
 
     def _certificate_name(self, address: str) -> str:
-        """Return the name in a peer's certificate. The Service of another Router has a certificate of its own."""
+        """Return the name to expect in the TLS certificate of the peer router at `address`.
+
+        This is normally `server_name`. If the address is the Kubernetes Service of a Router resource, the name is
+        derived from that Service, because each Router has its own certificate.
+        """
         service = ROUTER_SERVICE.fullmatch(address)
         if not (service and self.server_name):
             return self.server_name

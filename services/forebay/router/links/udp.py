@@ -32,20 +32,20 @@ from forebay.runtime.network.address import parse_address
 
 MAX_SESSIONS = 1000
 MAX_COOKIES = 1000
-"""Cookies issued to callers that have not opened their session yet."""
+"""Maximum number of cookies issued to callers that have not opened their session yet."""
 MAX_QUEUED = 1000
-"""Unread messages above which a session is closed."""
+"""Number of unread messages above which a session is closed."""
 INIT_SECONDS = 0.2
 INIT_ATTEMPTS = 10
-"""INIT datagrams sent before the other router counts as unreachable."""
+"""Number of INIT datagrams to send before the other router counts as unreachable."""
 SOCKET_BUFFER = 4 << 20
-"""Requested size of the socket's receive buffer. The kernel may grant less."""
+"""The size in bytes to request for the UDP socket's receive buffer. The kernel may grant less."""
 TIMER_SECONDS = 0.001
 """Resolution of the event loop's timers."""
 POLL_SECONDS = 0.025
-"""Version 1: interval of the checks for missing fragments."""
+"""Interval of the checks for missing fragments in protocol version 1."""
 BURST = 32
-"""Version 1: datagrams sent without a pause, so that socket buffers do not overflow."""
+"""Number of datagrams that protocol version 1 sends without a pause, so that socket buffers do not overflow."""
 
 Address = tuple[Any, ...]
 
@@ -59,7 +59,7 @@ class UdpSession(ABC):
     """Whether every message arrives as long as the session lasts."""
 
     def __init__(self, endpoint: "UdpEndpoint", address: Address, caller: bool, number: int, cookie: int) -> None:
-        """`caller` is whether this side opened the session."""
+        """Create a session with the router at `address`. `caller` is whether this side opened it."""
         self.address = address
         self.caller = caller
         self.key = (number, cookie)
@@ -77,7 +77,7 @@ class UdpSession(ABC):
 
     @abstractmethod
     def _send_due(self, now: float) -> None:
-        """Send what is due, and set the timer."""
+        """Send the datagrams that are due at `now`, and schedule the timer for the next ones."""
 
     async def __aiter__(self) -> AsyncIterator[pb.LinkRequest]:
         """Yield incoming messages until the session is closed. Raises `LinkProtocolError`."""
@@ -119,7 +119,10 @@ class UdpSession(ABC):
 
 
 class SegmentSession(UdpSession):
-    """A session of version 2: reliable, congestion-controlled, and not tied to the other router's address."""
+    """A UDP link session with protocol version 2.
+
+    It is reliable, has congestion control, and survives a change of the other router's address.
+    """
 
     reliable = True
 
@@ -128,19 +131,26 @@ class SegmentSession(UdpSession):
         self._stream = SegmentStream()
         self._headers = {kind: self._header(kind, caller) for kind in (Kind.SEGMENT, Kind.ACK)}
         self.incoming_headers = {self._header(kind, not caller): kind for kind in self._headers}
-        """The headers of this version are constant, so the endpoint looks them up instead of parsing them."""
+        """The datagram kind for each possible incoming header. Headers are constant, so they need no parsing."""
 
     def _header(self, kind: Kind, caller: bool) -> bytes:
         return DatagramCodec.header(Datagram(kind, caller, *self.key))
 
     async def write(self, request: pb.LinkRequest) -> None:
-        """Queue a message. The link's flight limit bounds the queue."""
+        """Queue a message for the other router.
+
+        This queue needs no limit, because the link already limits its unacknowledged bytes.
+        """
         if not self._closed:
             self._stream.write(request.SerializeToString())
             self._send_due(self._endpoint.clock.monotonic())
 
     def receive(self, kind: Kind, payload: bytes, source: Address, now: float) -> None:
-        """Handle an authentic datagram. The newest one shows where the other router is now, e.g. behind a NAT."""
+        """Handle a received datagram that has passed authentication.
+
+        If it is the newest datagram so far, its source becomes the other router's address. The session therefore
+        survives an address change, for example by a NAT.
+        """
         stream = self._stream
         highest = stream.highest_counter
         try:
@@ -204,7 +214,7 @@ class UdpEndpoint(asyncio.DatagramProtocol):
     """The UDP socket and its sessions."""
 
     def __init__(self, key: bytes, clock: Clock, accept: Callable[[UdpSession], None]) -> None:
-        """`accept` is called with each incoming session."""
+        """Create an endpoint that authenticates with `key` and calls `accept` with each incoming session."""
         self._codec = DatagramCodec(key)
         self.clock = clock
         self._accept = accept
@@ -216,7 +226,7 @@ class UdpEndpoint(asyncio.DatagramProtocol):
         self._answers: dict[int, asyncio.Future[tuple[Address, Datagram]]] = {}
         """Futures that await a cookie, by session ID."""
         self.closed = asyncio.Event()
-        """Set when the port is free again, which is only after `close` has returned."""
+        """An event that is set once the socket has released its port. That happens some time after `close` returns."""
 
     async def open(self, listen: str) -> int:
         """Bind to `host:port`, and return the bound port."""
@@ -265,7 +275,7 @@ class UdpEndpoint(asyncio.DatagramProtocol):
             )
         except OSError as error:
             raise UnavailableError(f"cannot resolve {target} ({error.strerror}): check the host name") from error
-        return [each[4] for each in found]
+        return [info[4] for info in found]
 
     def send(self, address: Address, datagrams: list[Datagram]) -> None:
         """Send datagrams."""
@@ -309,7 +319,11 @@ class UdpEndpoint(asyncio.DatagramProtocol):
         self.send(addr, [Datagram(Kind.COOKIE, False, datagram.session, cookie, VERSION)])
 
     def _session(self, datagram: Datagram, addr: Address) -> UdpSession | None:
-        """Return a datagram's session, opening it when a caller first presents a valid cookie."""
+        """Return the UDP session that a datagram belongs to, or None.
+
+        If the datagram is from a connecting router and has the cookie that was issued to it, a new session is opened,
+        unless `MAX_SESSIONS` already exist.
+        """
         key = (datagram.session, datagram.cookie)
         session = self._sessions.get(key)
         if session is None and datagram.caller and self._cookies.get((addr, datagram.session)) == datagram.cookie:

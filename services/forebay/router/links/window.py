@@ -10,11 +10,11 @@ from forebay.router.links.flight_limit import FlightLimit
 from forebay.runtime.grpc.server import LARGE_MESSAGE_LIMIT, MESSAGE_LIMIT
 
 MAX_FRAMES = 256
-"""Limit of unacknowledged frames."""
+"""Maximum number of unacknowledged frames."""
 MAX_UNRELIABLE_FRAMES = 16
-"""The same over a transport that can lose them."""
+"""Maximum number of unacknowledged frames over a transport that can lose frames."""
 MAX_CONTENTS_BYTES = LARGE_MESSAGE_LIMIT
-"""Limit of a fragmented request."""
+"""Maximum size in bytes of a request that is sent in fragments."""
 FRAME_OVERHEAD = 64
 """Approximate bytes that numbering and the transport add to a frame."""
 
@@ -25,35 +25,48 @@ class LinkProtocolError(Exception):
 
 @dataclass(frozen=True)
 class RetrySettings:
-    """How long a link may take to recover: `attempts` times `interval`."""
+    """How long a link may take to recover: `attempts` times `interval`, plus a few round trips."""
 
     attempts: int = 5
-    """Over a transport that can lose frames, also the retransmissions after which the link is down."""
+    """Number of attempts. On a lossy transport, the link is down after this many retransmissions."""
     interval: float = 1.0
-    """Seconds. Over such a transport, also the minimum wait for an acknowledgement."""
+    """Seconds per attempt. On a lossy transport, this is also the minimum wait for an acknowledgement."""
 
 
 @dataclass(slots=True)
 class Frame:
-    """A numbered message that awaits acknowledgement."""
+    """One numbered unit of data on a link between routers. It is kept until the other router acknowledges it."""
 
     request: pb.LinkRequest
     contents: pb.LinkRequest | None
-    """What the other router handles when this frame arrives; None for a fragment that is not the last."""
+    """The complete request that the other router can handle once this frame arrives.
+
+    If a request is split over several frames, this is None for all but the last.
+    """
     size: int
     sent: float | None
-    """Monotonic time of the transmission; None after a retransmission, which cannot be timed."""
+    """The monotonic time at which the frame was sent, used to measure the round-trip time.
+
+    It is None once the frame has been retransmitted, because an acknowledgement could then be for either transmission.
+    """
     limited: bool
-    """Whether a higher flight limit would have been of use."""
+    """Whether a higher limit on bytes in flight would have been useful when this frame was sent.
+
+    That is assumed if the frame is a fragment of a request, or if at least half of the limit was in use.
+    """
 
 
 class SendWindow:
     """The sending half of a link. It outlives individual streams."""
 
     def __init__(self, retry: RetrySettings, epoch: int, *, fragments: bool) -> None:
-        """`epoch` is a random 63-bit ID of this numbering. `fragments` is whether the other router accepts them."""
+        """Create an empty send window for a link.
+
+        `epoch` is a random 63-bit ID that distinguishes this window's frame numbers from those of earlier windows.
+        `fragments` is whether the other router accepts a request that is split across several frames.
+        """
         self.retry = retry
-        """May be replaced at any time."""
+        """The settings for retransmitting frames on this link. They may be replaced at any time."""
         self.reliable = True
         """Whether the stream in use delivers every frame, so that only a new stream needs retransmissions."""
         self.limit = FlightLimit()
@@ -65,21 +78,21 @@ class SendWindow:
         self._in_flight = 0
         self._again: deque[Frame] = deque()
         self._waiting: deque[tuple[pb.LinkRequest, int]] = deque()
-        """Contents that are not completely sent, with their sizes."""
+        """Requests that are not completely sent, with their sizes."""
         self._serialized = b""
-        """The first of those, while it is being fragmented."""
+        """The serialized bytes of a large request that is being split into several frames; empty at other times."""
         self._offset = 0
         self._progress_at = 0.0
         self._timeouts = 0
 
     @property
     def base(self) -> int:
-        """Lowest frame number that may still be sent."""
+        """The number of the oldest unacknowledged frame. No frame with a lower number will be sent again."""
         return self._next - len(self._frames)
 
     @property
     def end(self) -> int:
-        """Number of the next frame."""
+        """The frame number that the next new frame will get."""
         return self._next
 
     @property
@@ -89,11 +102,11 @@ class SendWindow:
 
     @property
     def ready(self) -> bool:
-        """Whether contents that are `put` now would be sent at once."""
+        """Whether a new request would be sent at once, because nothing is queued and the send window has room."""
         return not (self._waiting or self._again or self._full)
 
     def put(self, contents: pb.LinkRequest, size: int) -> None:
-        """Queue the contents of one or more frames. `size` may be approximate."""
+        """Queue a request, which is sent in one or more frames. `size` may be approximate."""
         if not self._fragments and size > MESSAGE_LIMIT // 2:
             # The largest parcel fits in a gRPC message only by itself.
             parcels = pb.LinkRequest(freight=pb.Freight(parcels=contents.freight.parcels))
@@ -121,7 +134,10 @@ class SendWindow:
         return request
 
     def _cut(self) -> tuple[pb.LinkRequest, pb.LinkRequest | None, int]:
-        """Return the next frame, the contents that it completes, and its size."""
+        """Build the next frame from the first queued request, splitting the request if it is large.
+
+        Return the frame, the complete request, and the frame's size. The request is None if more fragments follow.
+        """
         frame_bytes = self.limit.frame_bytes
         if not self._serialized:
             contents, size = self._waiting[0]
@@ -138,7 +154,7 @@ class SendWindow:
         return request, self._waiting.popleft()[0], len(data)
 
     def acknowledge(self, received: int, now: float) -> list[pb.LinkRequest]:
-        """Release all frames up to `received`, and return the contents that have thereby arrived."""
+        """Release all frames up to `received`, and return the requests that have now arrived completely."""
         if not self.base <= received < self._next:
             return []
         frames = [self._frames.popleft() for _ in range(received - self.base + 1)]
@@ -160,7 +176,10 @@ class SendWindow:
             frame.sent = None
 
     def retransmit_overdue(self, now: float) -> bool:
-        """Queue all frames again if the transport may have lost them, and return whether it did."""
+        """Queue all unacknowledged frames for retransmission if their acknowledgement is overdue.
+
+        Return whether they were queued. This applies only to a transport that can lose frames.
+        """
         if self.reliable or self._again or self.stalled_for(now) < max(self.retry.interval, self.limit.rtt.timeout):
             return False
         self._timeouts += 1
@@ -169,7 +188,7 @@ class SendWindow:
 
     @property
     def exhausted(self) -> bool:
-        """Whether all retransmissions were in vain."""
+        """Whether all retransmissions have been used without an acknowledgement."""
         return self._timeouts >= self.retry.attempts
 
     def stalled_for(self, now: float) -> float:
@@ -177,7 +196,10 @@ class SendWindow:
         return now - self._progress_at if self._frames else 0.0
 
     def abandon(self) -> tuple[list[pb.Freight], list[pb.Freight]]:
-        """Empty the window. Return the freight that may have arrived, and the freight that cannot have."""
+        """Empty the send window of a failed link, and return two lists of its traffic.
+
+        The first was transmitted and may have arrived, and the second was never completely sent.
+        """
         transmitted = [frame.contents.freight for frame in self._frames if frame.contents is not None]
         unsent = [contents.freight for contents, _ in self._waiting]
         for queue in (self._frames, self._again, self._waiting):
@@ -196,7 +218,10 @@ class ReceiveWindow:
         self._partial = bytearray()
 
     def accept(self, request: pb.LinkRequest) -> bool:
-        """Return whether a frame is the next in order. Any other is a duplicate or will be retransmitted."""
+        """Accept a received frame if it has the next frame number, and return whether it was accepted.
+
+        An earlier frame is a duplicate. A later frame is discarded, and the other router retransmits it.
+        """
         if request.epoch != self._epoch:
             self._epoch, self.received, self._partial = request.epoch, 0, bytearray()
         self.received = max(self.received, request.base - 1)

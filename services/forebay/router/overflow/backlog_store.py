@@ -1,4 +1,7 @@
-"""Keeps the backlogs of slow threads in Redis, under names that a restarted router or another replica finds."""
+"""Stores in Redis the broadcasts that are buffered for slow endpoints (Router threads).
+
+The Redis names are derived from the endpoint, so that a restarted router or another replica can find the data.
+"""
 
 import asyncio
 from contextlib import suppress
@@ -17,20 +20,23 @@ from forebay.spill.errors import SpillError
 from forebay.spill.pump import SHUTDOWN_TIMEOUT
 
 SEARCH_SECONDS = 30.0
-"""Interval of the search for backlogs that no router serves."""
+"""Seconds between searches of Redis for buffered broadcasts that earlier routers left behind."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class BacklogStore:
-    """Runs a worker for each backlog."""
+    """Runs a worker for each slow thread's backlog of broadcasts."""
 
     def __init__(self, spill: Spill, held: HeldBroadcasts, tasks: Supervisor) -> None:
         self._spill = spill
         self._held = held
         self._tasks = tasks
         self._next: dict[ThreadId, Backlog] = {}
-        """Backlogs whose spool is still in use by the thread's previous one."""
+        """For each slow endpoint, a new broadcast backlog that cannot start using Redis yet.
+
+        It must wait until the endpoint's previous backlog has released the Redis stream, which has the same name.
+        """
         self._running: dict[ThreadId, asyncio.Task[None]] = {}
         self._workers: set[BacklogWorker] = set()
         self._searching = tasks.spawn("backlog search", self._adopt_orphans)
@@ -48,7 +54,10 @@ class BacklogStore:
         return next((backlog.problem for backlog in in_use if backlog.problem), "")
 
     async def close(self) -> None:
-        """Store what is in memory, and release the spools."""
+        """Write the broadcasts in memory to Redis, and release the leases of all backlogs.
+
+        This waits for at most `SHUTDOWN_TIMEOUT` seconds, and not at all if Redis is unavailable.
+        """
         self._searching.cancel()
         self._held.hand_over()
         running = list(self._running.values())
@@ -72,12 +81,15 @@ class BacklogStore:
                 await worker.run()
             finally:
                 self._workers.remove(worker)
-                if backlog.fate is Fate.HANDED_OVER and (lost := sum(each.count for each in backlog.unwritten)):
+                if backlog.fate is Fate.HANDED_OVER and (lost := sum(parcel.count for parcel in backlog.unwritten)):
                     log.warning("cannot store a slow thread's last broadcasts", thread=thread.name, messages=lost)
         del self._running[thread]
 
     async def _adopt_orphans(self) -> NoReturn:
-        """Adopt the backlogs of earlier routers, so that they are deleted if their threads do not return."""
+        """Periodically take over the broadcast backlogs that earlier routers have left in Redis.
+
+        They are then deleted if their named threads do not reconnect.
+        """
         while True:
             with suppress(SpillError):
                 await self._spill.ready()

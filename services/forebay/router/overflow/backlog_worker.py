@@ -1,9 +1,11 @@
-"""Moves the broadcasts of one slow thread to and from Redis.
+"""Moves the broadcasts that are buffered for one slow endpoint (its backlog) to and from Redis.
 
-- An entry is deleted only once it is confirmed, so a router that takes over the backlog reads the rest again.
-- While Redis is full, writes wait but reading goes on, because it frees memory.
-- A backlog that is handed over is released even if its unwritten part does not fit, so the stored part is not lost.
-- A damaged entry is logged and deleted, because it would block the others.
+- A Redis entry is kept until the client has acknowledged it, unless it is damaged or the backlog is discarded. If
+  another router takes over the backlog, it reads the unacknowledged entries again.
+- While Redis is full, writing pauses. Reading continues, because delivering entries frees memory.
+- When a backlog is handed over to another router, its lease is released even if Redis has no room for the broadcasts
+  that are still in memory. The other router can then at least deliver the stored broadcasts.
+- A damaged entry is logged and deleted, because it would block the entries behind it.
 """
 
 import asyncio
@@ -22,15 +24,18 @@ from forebay.spill.errors import SpillError, SpillFullError
 from forebay.spill.pump import RETRY_DELAY
 
 POLL_SECONDS = 1.0
-"""Interval at which an idle worker checks its lease."""
+"""Seconds between an idle worker's checks that this router still holds the Redis lease on its backlog."""
 LOAD_SECONDS = 5.0
-"""Time after which the wait for another router's lease is reported."""
+"""Seconds after which a wait for another router's lease is reported as a problem."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class BacklogWorker:
-    """Serves a backlog until it ends. Each has its own task, because it may have to wait for another router's lease."""
+    """Moves one backlog to and from Redis until the backlog ends.
+
+    Each worker has its own task, because it may have to wait for another router's lease.
+    """
 
     def __init__(self, backlog: Backlog, spool: Spool) -> None:
         self._backlog = backlog
@@ -38,7 +43,10 @@ class BacklogWorker:
         self._log = ThrottledLog("the backlog of a slow thread cannot use Redis", time.monotonic)
         self._is_loaded = False
         self._refused_until: float | None = None
-        """After a write that a full Redis refused, the time of the next. Reading goes on, since it frees memory."""
+        """The time of the next attempt to write, after Redis has refused a write because it was full.
+
+        The worker keeps reading from Redis in the meantime, because that frees memory there.
+        """
         self._work = asyncio.Event()
         backlog.wake = self._work.set
 
@@ -48,7 +56,10 @@ class BacklogWorker:
         return self._spool.state.total.bytes
 
     async def run(self) -> None:
-        """Transfer parcels, and finally delete or release the spool."""
+        """Move a slow endpoint's buffered broadcasts to and from Redis until their buffering here ends.
+
+        The Redis stream is then either deleted, or left for another router to take over.
+        """
         backlog = self._backlog
         while True:
             self._work.clear()
@@ -84,7 +95,7 @@ class BacklogWorker:
         return 0 if self._refused_until is None else max(0, self._refused_until - time.monotonic())
 
     async def _load(self) -> bool:
-        """Return whether this router holds the spool."""
+        """Load the backlog's state from Redis if necessary, and return whether this router holds its lease."""
         if self._is_loaded and self._spool.held:
             return True
         try:

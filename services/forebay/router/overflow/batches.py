@@ -1,4 +1,4 @@
-"""Sizes the batches in which parcels go to and from Redis."""
+"""Sizes the reads and writes with which messages go to and from Redis."""
 
 from collections.abc import Iterable
 from itertools import islice
@@ -7,13 +7,13 @@ from forebay.pb.router.v1 import router_pb2 as pb
 from forebay.spill import Entry, Spool
 
 BATCH_PARCELS = 256
-"""Maximum parcels per read or write."""
+"""Maximum number of message batches per read from or write to Redis."""
 BATCH_BYTES = 4 * 1024 * 1024
-"""Maximum bytes per write."""
+"""Maximum size in bytes of the messages in one write to Redis, unless a single message batch is larger."""
 
 
 def next_batch(parcels: Iterable[pb.Parcel]) -> list[bytes]:
-    """Serialize as many of the first parcels as one write takes."""
+    """Serialize as many of the leading message batches as fit into one write to Redis, and at least the first."""
     batch: list[bytes] = []
     nbytes = 0
     for parcel in islice(parcels, BATCH_PARCELS):

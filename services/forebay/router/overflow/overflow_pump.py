@@ -1,4 +1,7 @@
-"""Creates an overflow queue for each full output queue, and moves their message batches to and from Redis."""
+"""Spills messages to Redis when one of the router's output queues is full, and reads them back later.
+
+Each full output queue gets its own overflow queue in Redis.
+"""
 
 import secrets
 from collections.abc import Collection
@@ -15,10 +18,11 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class OverflowPump(SpillPump[OverflowQueue]):
-    """The overflow queues of one router.
+    """Moves the messages that overflow a router's output queues to Redis and back.
 
-    Spool names contain the router's name and incarnation, and the spools of earlier incarnations are purged. That
-    loses no reliable message: a spilled parcel has no receipt yet, so its sender still holds it and retransmits it.
+    The names in Redis contain the router's name and a random ID of this run, and the data of earlier runs is deleted.
+    That loses no reliable message: a spilled message is not yet acknowledged, so its sender still has it and
+    retransmits it.
     """
 
     unavailable_event = "cannot spill messages to Redis; senders keep them"
@@ -27,7 +31,10 @@ class OverflowPump(SpillPump[OverflowQueue]):
     def __init__(self, spill: Spill, router: str, clock: Clock) -> None:
         super().__init__(spill, clock)
         self.discarded = 0
-        """Parcels deleted from Redis because their connection, or the router, had ended."""
+        """Number of spilled message batches that were deleted from Redis undelivered.
+
+        This happens when the connection that they were queued for has ended, or when the router has restarted.
+        """
         self._router_prefix = f"{router}/"
         self._incarnation_prefix = f"{router}/{secrets.token_hex(4)}/"
         self._overflows: dict[OverflowQueue, None] = {}
@@ -39,7 +46,7 @@ class OverflowPump(SpillPump[OverflowQueue]):
         return sum(overflow.nbytes for overflow in self._overflows)
 
     def create_queue(self, outlet: Outlet) -> OverflowQueue | None:
-        """Create the overflow queue of an outlet. Return None while Redis is unusable."""
+        """Create the overflow queue in Redis for an output queue. Return None while Redis is unusable."""
         if not self._spill.available or self._spill.full or self._problem:
             return None
         self._number += 1
@@ -50,7 +57,7 @@ class OverflowPump(SpillPump[OverflowQueue]):
         return overflow
 
     async def purge_stale(self) -> None:
-        """Purge the spools of earlier incarnations of this router, retrying until that succeeds."""
+        """Delete the overflow queues that earlier runs of this router left in Redis, retrying until that succeeds."""
         await self._retry(self._spill, self._purge_stale_once)
 
     async def _purge_stale_once(self) -> None:

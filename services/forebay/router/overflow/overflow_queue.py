@@ -1,10 +1,16 @@
-"""The overflow queue of one process or link: a write buffer, Redis streams and a read buffer, in FIFO order.
+"""A FIFO queue for the messages that do not fit into the output queue to one client or linked router.
 
-- A parcel that cannot be queued is refused. Its sender retransmits it, unless it is sent only once. The sender's later
-  parcels are refused too, because they would overtake it.
-- A retransmission of a queued parcel is ignored, so that a slow reader does not multiply its backlog.
-- Nobody retransmits a broadcast, so it may also use the outlet's remaining memory while Redis takes nothing.
-- A parcel is deleted from Redis when it returns to the outlet, because its sender still retains it.
+Batches of messages pass through an in-memory write buffer, Redis streams and an in-memory read buffer.
+
+- A batch that cannot be queued is refused, and its sender retransmits it unless it was sent without retransmission.
+- Once a batch is queued, later batches from the same sender to the same recipient are refused if they would overtake a
+  batch that is still to be retransmitted.
+- A retransmission of a batch that is already queued is ignored. Otherwise a slow receiver's backlog would fill with
+  duplicates.
+- Broadcasts are never retransmitted. While Redis accepts no writes, they may therefore also use any memory that the
+  output queue has left, provided that it is already spilling.
+- The batches of one read are deleted from Redis as soon as all of them have moved back to the output queue. That is
+  safe for reliable messages, because their senders keep them until they are acknowledged.
 """
 
 from collections import deque
@@ -26,33 +32,45 @@ if TYPE_CHECKING:
 from enum import Enum
 
 MAX_UNWRITTEN_BYTES = 8 * 1024 * 1024
-"""Size of the write buffer at which broadcasts are slowed down, and other parcels are refused."""
+"""Limit in bytes on the messages that wait in memory to be written to Redis.
+
+At this limit, the senders of broadcasts are slowed down, and other messages are refused.
+"""
 MAX_PAIRS = 65_536
-"""Maximum sender and recipient pairs to track."""
+"""Maximum number of (sender, recipient) pairs whose sequence numbers an overflow queue tracks."""
 
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class Position(Enum):
-    """The position of a parcel relative to the queued parcels of its sender."""
+    """How a message batch relates to the queued batches of its sender: next, duplicate or out of order."""
 
     NEXT = "next"
-    """The next in sequence, or the first."""
+    """The batch directly follows its sender's queued batches, or is the first from that sender."""
     DUPLICATE = "duplicate"
-    """A retransmission of a queued parcel."""
+    """The batch is a retransmission, and the overflow queue already has its messages."""
     EARLY = "early"
-    """Earlier parcels were refused and must come first."""
+    """The batch is out of order: earlier batches from its sender were refused and must come first.
+
+    A batch from a new (sender, recipient) pair also counts as early while `MAX_PAIRS` pairs are tracked.
+    """
 
 
 class QueuedSequences:
-    """The next expected sequence number per sender, incarnation and recipient, to keep out duplicates and gaps."""
+    """Keeps duplicate and out-of-order message batches out of an overflow queue.
+
+    It tracks the next expected sequence number of each message stream from a sender to a recipient.
+    """
 
     def __init__(self) -> None:
         self._ends: dict[tuple[str, int, str], int] = {}
 
     def position(self, parcel: pb.Parcel) -> Position:
-        """Classify a parcel without recording it."""
+        """Return whether a batch is the next one expected from its sender, a duplicate, or out of order.
+
+        This changes no state.
+        """
         end = self._ends.get(_key(parcel))
         if end is None:
             return Position.NEXT if len(self._ends) < MAX_PAIRS else Position.EARLY
@@ -62,11 +80,11 @@ class QueuedSequences:
         return Position.NEXT if min(parcel.floor, parcel.first) >= end or parcel.first == end else Position.EARLY
 
     def add(self, parcel: pb.Parcel) -> None:
-        """Record a queued parcel."""
+        """Record the sequence numbers of a queued message batch."""
         self._ends[_key(parcel)] = parcel.first + parcel.count
 
     def clear(self) -> None:
-        """Forget all sequence numbers."""
+        """Forget the expected sequence numbers of all senders."""
         self._ends.clear()
 
 
@@ -75,18 +93,19 @@ def _key(parcel: pb.Parcel) -> tuple[str, int, str]:
 
 
 class OverflowQueue:
-    """Spills an outlet's parcels and returns them in order.
+    """Spills an output queue's excess messages to Redis, and returns them in order.
 
-    While Redis is unusable it refuses parcels, which their senders then retransmit.
+    While Redis is unusable it refuses messages, which their senders then retransmit. Broadcasts are never
+    retransmitted, so they are still accepted while the output queue is spilling and is within its memory limit.
     """
 
     def __init__(self, outlet: Outlet, spool: Spool, wake: "Callable[[], None]") -> None:
-        """`wake` is called when `transfer` has work to do."""
+        """Create an empty queue for `outlet`. `wake` is called when `transfer` has work to do."""
         self.outlet = outlet
         self.usable = True
-        """Whether the last transfer succeeded."""
+        """Whether the last attempt to move messages to or from Redis succeeded."""
         self.closed = False
-        """Whether the outlet is closed, so that the spool can be purged."""
+        """Whether the output queue is closed, so that its messages in Redis can be deleted."""
         self.wake = wake
         self._spool = spool
         self._loaded = self._begun = False
@@ -94,7 +113,7 @@ class OverflowQueue:
         self._unwritten: deque[pb.Parcel] = deque()
         self._unwritten_bytes = 0
         self._stored = 0
-        """Unread parcels in Redis, as of its last reply."""
+        """The number of message batches in Redis that have not been read back, as last reported by Redis."""
         self._read: deque[pb.Parcel] = deque()
         self._done: list[bytes] = []
 
@@ -106,12 +125,12 @@ class OverflowQueue:
 
     @property
     def is_empty(self) -> bool:
-        """Whether no parcel is queued."""
+        """Whether no message is queued."""
         return not (self._unwritten or self._stored or self._read)
 
     @property
     def is_congested(self) -> bool:
-        """Whether parcels arrive faster than a working Redis takes them."""
+        """Whether messages arrive faster than they can be written to Redis. It is False while Redis is failing."""
         return self.usable and self._unwritten_bytes >= MAX_UNWRITTEN_BYTES
 
     def _has_room(self, parcel: pb.Parcel) -> bool:
@@ -122,7 +141,7 @@ class OverflowQueue:
         return bool(parcel.flags & MULTICAST) and self.outlet.spilling and is_within_limit
 
     def put(self, parcel: pb.Parcel) -> bool:
-        """Queue a parcel. Return False if it is refused."""
+        """Queue a batch of messages. Return False if it is refused."""
         position = self._sequences.position(parcel)
         if position is Position.DUPLICATE:
             return True
@@ -136,14 +155,17 @@ class OverflowQueue:
         return True
 
     def close(self) -> None:
-        """Discard the write buffer and schedule a purge, because the outlet is closed."""
+        """Discard the write buffer and schedule the deletion from Redis, because the output queue is closed."""
         self.closed = True
         self._unwritten.clear()
         self._unwritten_bytes = 0
         self.wake()
 
     async def transfer(self, *, write: bool = True) -> None:
-        """Refill the outlet as far as it has capacity. With `write`, store the rest in Redis. Raises `SpillError`."""
+        """Move spilled messages back to the in-memory output queue, as far as that has room.
+
+        With `write`, also write newly spilled messages to Redis. Raises `SpillError`.
+        """
         self._refill()
         if not self._loaded:
             await self._load()
@@ -160,7 +182,7 @@ class OverflowQueue:
         self._finish_if_empty()
 
     async def purge(self) -> int:
-        """Delete the spool, and return the number of undelivered parcels. Raises `SpillError`."""
+        """Delete the queue from Redis, and return the number of undelivered batches. Raises `SpillError`."""
         if not self._loaded:
             await self._load()
         await self._spool.purge()
@@ -168,19 +190,25 @@ class OverflowQueue:
         return self._stored + len(self._read)
 
     def check_lease(self) -> None:
-        """Notice a lease that was lost while no command was running."""
+        """Check that this router still holds the lease on the queue's data in Redis.
+
+        If the lease was lost while the queue was idle, the next transfer reloads the queue's state.
+        """
         self._loaded = self._loaded and self._spool.held
 
     def succeeded(self) -> None:
-        """Accept parcels again."""
+        """Record a successful transfer to or from Redis, and accept messages again."""
         self.usable = True
 
     def failed(self) -> None:
-        """Refuse parcels until a transfer succeeds."""
+        """Record a failed transfer to or from Redis, and refuse messages until a transfer succeeds.
+
+        Broadcasts are still accepted while the output queue is spilling and is within its memory limit.
+        """
         self.usable = False
 
     def lost(self) -> None:
-        """Record that the lease was lost, so that the spool is loaded again."""
+        """Record that the lease in Redis was lost, so that the queue's state is loaded again."""
         self._loaded = False
 
     async def _load(self) -> None:
@@ -199,7 +227,7 @@ class OverflowQueue:
         return self.outlet.limits.high - self.outlet.nbytes
 
     def _refill(self) -> None:
-        """Move parcels to the outlet from the read buffer and, if Redis holds none, from the write buffer."""
+        """Move messages to the output queue from the read buffer and, if Redis holds none, from the write buffer."""
         outlet = self.outlet
         while self._read and self._capacity > 0:
             outlet.parcel(self._read.popleft())
@@ -212,7 +240,10 @@ class OverflowQueue:
         return parcel
 
     async def _acknowledge(self) -> None:
-        """Delete returned parcels from Redis. Their senders retain them until they are received."""
+        """Delete from Redis the messages that have been moved back to the in-memory output queue.
+
+        This is safe for reliable messages, because their senders keep them until they are delivered.
+        """
         if self._done and not self._read:
             done, self._done = self._done, []
             self._spool.ack(done)
@@ -220,7 +251,7 @@ class OverflowQueue:
             self._count()
 
     async def _fetch(self) -> None:
-        """Read about as many parcels as fit into the outlet."""
+        """Read from Redis about as many messages as fit into the output queue."""
         entries = await read_batch(self._spool, self._capacity)
         self._count()
         for entry in entries:
@@ -253,7 +284,7 @@ class OverflowQueue:
         self._stored = max(0, self._spool.unread)
 
     def _finish_if_empty(self) -> None:
-        """Let parcels go directly to the outlet again once the queue is empty."""
+        """Let messages go directly to the output queue again once the overflow is empty."""
         if self.is_empty:
             self._sequences.clear()
             self.outlet.end_spilling()
