@@ -4,9 +4,12 @@ LARGEST_BATCH_BYTES = 8 << 20
 
 
 def reuse_large_buffers() -> None:
-    """Keep up to twice `LARGEST_BATCH_BYTES` of freed memory per heap, so that new batches cause no page faults.
+    """Make glibc keep large freed buffers for reuse, so that each new message batch causes no page faults.
 
-    glibc raises its mmap and trim thresholds to fit the largest block that has been freed, unless the user has set
-    them; see mallopt(3). The block is never touched, so it costs nothing. Other allocators are not affected.
+    This allocates and frees one block of `LARGEST_BATCH_BYTES`. glibc then raises its mmap and trim thresholds to fit
+    that block, unless the user has set them; see mallopt(3). From then on, it keeps up to twice that size of freed
+    memory per heap.
+
+    The block is never written, so it uses no physical memory. Other allocators are not affected.
     """
     bytes(LARGEST_BATCH_BYTES)

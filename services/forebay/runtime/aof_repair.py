@@ -19,11 +19,17 @@ status=$?
 exit "$status"
 """
 STRICT_LOADING = {"aof-load-truncated": "no"}
-"""Server options. By default Valkey itself truncates a file that seems to end early, and keeps no copy."""
+"""Options that make Valkey refuse to start if its append-only file is truncated.
+
+By default, Valkey would cut off the incomplete end of the file without keeping a backup.
+"""
 
 
 def repair_command(server: str, directory: str) -> tuple[str, ...]:
-    """Return a command that repairs the files of a stopped server. It exits with 0 only if it repaired them."""
+    """Return a command line that repairs the append-only files of a stopped Valkey server.
+
+    The command exits with status 0 only if it has repaired them.
+    """
     return "/bin/sh", "-c", f'{_REPAIR}repair_aof "$@"', "sh", server, directory
 
 

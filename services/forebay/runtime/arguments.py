@@ -60,7 +60,10 @@ def as_bytes(name: str, value: Body) -> bytes:
 
 
 def as_name(name: str, value: str) -> str:
-    """Return the name of a queue, consumer or publisher. Raises `TypeError` or `ArgumentError`."""
+    """Check that `value` is usable as the name of a queue, consumer or publisher, and return it.
+
+    `name` is the argument's name for error messages. Raises `TypeError` or `ArgumentError`.
+    """
     if not isinstance(value, str):
         raise TypeError(f"{name} is {value!r}: use a str")
     if len(value) > MAX_NAME_LENGTH:
@@ -79,7 +82,10 @@ def as_tls_directory(tls: Directory | None) -> Path | None:
 
 
 def check_fields(settings: object, convert: Callable[..., object], *names: str, **limits: float) -> None:
-    """Check and convert fields of a frozen dataclass, from its `__post_init__`."""
+    """Replace each named field of the frozen dataclass `settings` with its checked and converted value.
+
+    `convert` is called with the field's name, its value and `limits`. Call this from `__post_init__`.
+    """
     for name in names:
         object.__setattr__(settings, name, convert(name, getattr(settings, name), **limits))
 

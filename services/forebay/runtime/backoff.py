@@ -20,7 +20,10 @@ class BackoffSettings:
     max_delay: float = 60.0
     """Maximum delay in seconds."""
     jitter: float = 0.25
-    """Maximum fraction (0 to 1) removed from a delay at random, so that clients do not retry in step."""
+    """The largest fraction (0 to 1) by which a delay is randomly shortened.
+
+    This keeps clients from all retrying at the same moment.
+    """
 
     if TYPE_CHECKING:  # the former name
         longest: float = field(default=0, kw_only=True)

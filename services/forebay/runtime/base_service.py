@@ -1,4 +1,7 @@
-"""Logic shared by all services: locking the data directory, and selecting and applying a configuration."""
+"""Base classes for all services.
+
+They lock the service's data directory, pick its resources out of a configuration document, and apply them.
+"""
 
 from abc import abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -41,29 +44,39 @@ log = structlog.stdlib.get_logger(__name__)
 
 @dataclass
 class BaseSelection(Generic[R]):
-    """The part of a configuration document that concerns one service. Subclasses add its child resources."""
+    """The resources of a configuration document that concern one service, with their validation results.
+
+    This base class has the service's own resource. Subclasses add its child resources, such as queues.
+    """
 
     document: ConfigDocument = field(repr=False)
     present: bool = False
-    """Whether the document contains the service's resource, valid or not."""
+    """Whether the configuration contains the resource that defines this service, such as its Store.
+
+    An invalid resource counts too.
+    """
     resource: R | None = None
-    """The service's resource; None if it is missing or invalid."""
+    """The parsed resource that defines this service, such as its Store.
+
+    It is None if the configuration lacks that resource or the resource is invalid.
+    """
     results: list[ResourceResult] = field(default_factory=list)
-    """One result per manifest, in document order."""
+    """The validation result of each manifest in the configuration document, in the document's order."""
 
     def read(
         self, readings: Sequence[ParsedManifest], model: type[R], name: NamespacedName, accept: Callable[[Any], None]
     ) -> None:
-        """Find the service's resource, then pass every valid resource to `accept` and record its result.
+        """Find the service's own resource among the parsed manifests, and record a result for each manifest.
 
-        `accept` adds the resource to the selection if it is relevant, and rejects it by raising `FieldError`.
+        Every valid resource is passed to `accept`. That function keeps the resource if the service needs it, and
+        rejects it by raising `FieldError`.
         """
         own = [reading for reading in readings if reading.identity == (model.__name__, *name)]
         self.present = bool(own)
         valid = (reading.resource for reading in own if not reading.violations)
         self.resource = next((resource for resource in valid if isinstance(resource, model)), None)
         for reading in readings:
-            violations = [FieldViolation(each.field, each.description) for each in reading.violations]
+            violations = [FieldViolation(problem.field, problem.description) for problem in reading.violations]
             if not violations:
                 try:
                     accept(reading.resource)
@@ -72,20 +85,26 @@ class BaseSelection(Generic[R]):
             self.results.append(result_of(reading, violations))
 
     def rejected(self, kind: str) -> set[str]:
-        """Return the names of the resources of one kind that have violations."""
+        """Return the names of the configuration's resources of one kind that failed validation."""
         return {result.name for result in self.results if result.kind == kind and result.violations}
 
     def is_child(self, result: ResourceResult) -> bool:
-        """Return whether a result belongs to a selected child resource."""
+        """Return whether `result` is about a resource that belongs to this service, such as one of a Store's queues."""
         return False
 
     def not_running(self, kind: str) -> list[ResourceResult]:
-        """Return the results for a service of this kind that cannot start, with its children marked as not applied."""
+        """Return the result of each resource for the case that configuration errors keep the service from starting.
+
+        Each child resource of the service, such as a queue, gets an error saying that the service is not running.
+        """
         violation = FieldViolation(f"spec.{parent_field(kind)}.name", f"the {kind} is not running: fix its errors")
         return [result.with_violations(violation) if self.is_child(result) else result for result in self.results]
 
     def results_with(self, violations: Mapping[tuple[str, str], Iterable[FieldViolation]]) -> list[ResourceResult]:
-        """Return the results with further violations, which are given by kind and name."""
+        """Return the result of each resource, with additional validation errors.
+
+        `violations` maps a resource's kind and name to the errors to add to its result.
+        """
         return [result.with_violations(*violations.get((result.kind, result.name), ())) for result in self.results]
 
 
@@ -106,11 +125,19 @@ class BaseService(ResourceService, Generic[R, S]):
         self._data = DataDirectoryLock(directory)
         self._tasks: Supervisor
         self._applied: R | None = None
-        """The last valid resource. Set by `_configure`."""
+        """The last valid version of the resource that configures this service. `_configure` sets it."""
         self._access: Sequence[AccessRule] = ()
-        """The last valid access rules, expanded, less what later ones have taken away."""
+        """The access rules in effect, in expanded form.
+
+        They come from the last valid configuration. If a later configuration is invalid but revokes some access, that
+        access is removed from them too.
+        """
         self._clients: Sequence[str] | None = None
-        """Likewise `spec.clients`; None outside Kubernetes, where nobody issues certificates for them."""
+        """The names of the clients that the service lists in its `spec.clients`.
+
+        A client that a new configuration removes is dropped even if that configuration is invalid. The value is None
+        outside Kubernetes, where no operator issues certificates for these clients.
+        """
 
     async def start(self, tasks: Supervisor) -> None:
         """Lock the data directory. Raises `SettingsError` if another process is using it."""
@@ -118,7 +145,11 @@ class BaseService(ResourceService, Generic[R, S]):
         await self._data.take()
 
     async def apply(self, document: ConfigDocument) -> Sequence[ResourceResult]:
-        """Apply a configuration. An invalid resource keeps its last valid settings, less the access that it removes."""
+        """Apply a configuration to the service, and return the result for each resource in it.
+
+        If a resource is invalid, its last valid settings stay in effect. As an exception, any access that the invalid
+        version removes is still revoked.
+        """
         selection = self._select(document, dry_run=False)
         resource = selection.resource
         if resource is None:
@@ -144,7 +175,7 @@ class BaseService(ResourceService, Generic[R, S]):
         return await self._configure(resource, selection)
 
     async def plan(self, document: ConfigDocument) -> Plan:
-        """Return the results that `apply` would give."""
+        """Return the per-resource results that applying a configuration would give, without applying it."""
         return Plan(self._select(document, dry_run=True).results)
 
     def access(self) -> Sequence[AccessRule]:
@@ -159,27 +190,42 @@ class BaseService(ResourceService, Generic[R, S]):
         return expanded(rules, self.kind, self._identity[0], () if document.from_kubernetes else clients)
 
     def is_unlisted_client(self, principal: str) -> bool:
-        """See `Service`."""
+        """Return whether `principal` is the certificate name of a client that `spec.clients` does not list.
+
+        For example, the client may have been removed from that list.
+        """
         return self._clients is not None and is_unlisted_client(principal, self._identity[0], self._clients)
 
     async def drain(self) -> None:
-        """Unlock the data directory. Subclasses call this last."""
+        """Unlock the data directory at shutdown. A subclass that overrides this method calls it as its last step."""
         await self._data.release()
 
     @abstractmethod
     def _select(self, document: ConfigDocument, *, dry_run: bool) -> S:
-        """Extract this service's resources. A dry run must have no side effects, such as starting a managed Redis."""
+        """Pick the resources that concern this service out of a configuration document.
+
+        With `dry_run`, this must have no side effects, such as starting a managed Redis.
+        """
 
     def _apply_users(self, selection: S) -> None:
-        """Apply the service's own users together with the access rules, whatever else is invalid."""
+        """Hook for a subclass to update its user accounts from a new configuration. The default does nothing.
+
+        It is called whenever the access rules are updated, even if other resources of the configuration are invalid.
+        """
 
     def _can_run(self, selection: S) -> bool:
-        """Return whether everything else that the service needs to run is available."""
+        """Hook for a subclass to say whether the configuration has everything else that the service needs to run.
+
+        The validity of the service's own resource is checked separately. The default returns True.
+        """
         return True
 
     @abstractmethod
     async def _configure(self, resource: R, selection: S) -> Sequence[ResourceResult]:
-        """Bring the service in line with a selection, set `_applied`, and return the results."""
+        """Apply the service's resource and its child resources, and return the result for each resource.
+
+        Implementations must set `_applied`.
+        """
 
 
 def _spec_model(kind: str) -> type[Model]:
@@ -187,12 +233,14 @@ def _spec_model(kind: str) -> type[Model]:
 
 
 def _stated_spec(document: ConfigDocument, resource: tuple[str, str, str]) -> Any:
-    """Return the spec in a resource's manifest, which may have any form; None if there is none."""
-    return next((each.get("spec") for each in document.manifests if identify(each).identity == resource), None)
+    """Return a resource's unvalidated `spec` as it is written in the configuration, or None if there is none."""
+    return next(
+        (manifest.get("spec") for manifest in document.manifests if identify(manifest).identity == resource), None
+    )
 
 
 def result_of(reading: ParsedManifest, faults: Sequence[FieldViolation]) -> ResourceResult:
-    """Build the result for a manifest and its violations."""
+    """Build the `ResourceResult` that reports a parsed manifest's validation errors (`faults`) and warnings."""
     return ResourceResult(
         kind=reading.kind,
         namespace=reading.namespace,

@@ -52,7 +52,7 @@ class ByteBudget:
             raise
 
     def release(self, size: int) -> None:
-        """Return reserved bytes."""
+        """Give `size` reserved bytes back to the budget, and wake the waiters that now fit."""
         self.used -= size
         self._admit()
 

@@ -9,7 +9,7 @@ class Clock(Protocol):
     """A source of time. All values are in seconds."""
 
     def monotonic(self) -> float:
-        """Return a time that never jumps. Only differences are meaningful."""
+        """Return the seconds on a monotonic clock. Only the difference between two readings is meaningful."""
         ...
 
     def wall(self) -> float:

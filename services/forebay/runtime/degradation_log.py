@@ -1,4 +1,4 @@
-"""Logs degradations when they begin and end, at a limited rate."""
+"""Logs when a problem that impairs a service begins and when it ends. The warnings are rate-limited."""
 
 import asyncio
 from collections.abc import Callable, Iterable
@@ -17,16 +17,23 @@ MAX_LISTED = 5
 
 
 async def log_degradations(current: Callable[[], Iterable[Degradation]], state: str = "degraded") -> None:
-    """Warn of each degradation while it lasts, and log its end. Runs until cancelled."""
+    """Log a warning at intervals for each problem that degrades the service, and log when the problem ends.
+
+    Runs until cancelled.
+    """
     loop = asyncio.get_running_loop()
     quiet_until: dict[str, float] = {}
     reported: set[str] = set()
     while True:
         await asyncio.sleep(CHECK_SECONDS)
         found: dict[str, list[str]] = {}
-        for each in current():
-            text = f"{each.kind} {each.name}: {each.message}" if each.kind else each.message
-            found.setdefault(each.reason, []).append(text)
+        for degradation in current():
+            text = (
+                f"{degradation.kind} {degradation.name}: {degradation.message}"
+                if degradation.kind
+                else degradation.message
+            )
+            found.setdefault(degradation.reason, []).append(text)
         for reason in sorted(reported.difference(found)):
             log.info(f"no longer {state}", reason=reason)
             reported.remove(reason)

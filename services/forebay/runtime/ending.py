@@ -1,4 +1,8 @@
-"""The rule by which every client ends: which ends hand over their work, for how long, and how the rest is logged."""
+"""Helpers for closing a client.
+
+`hand_over` waits a limited time for the client's outstanding work. `EndSignal` provides a future that completes when
+the client has stopped.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Generator
@@ -11,11 +15,14 @@ from forebay.util.ending import log_unfinished as log_unfinished
 from forebay.util.ending import until as until
 
 HANDOVER_SECONDS = 5.0
-"""Time for handing over the work of a client that has no timeout of its own for closing."""
+"""Seconds that a closing client waits for its outstanding work, unless it has a timeout of its own for that."""
 
 
 async def hand_over(work: Awaitable[object], seconds: float = HANDOVER_SECONDS) -> None:
-    """Wait for `work`, and cancel it after `seconds`. Its failure is not raised, so that the exit status stays."""
+    """Wait for a closing client's outstanding `work`, and cancel it if it takes longer than `seconds`.
+
+    A timeout or a `ForebayError` from the work is ignored, so that it does not change the program's exit status.
+    """
     from forebay.runtime.errors import ForebayError  # It needs gRPC, which an embedded conduit node may lack.
 
     with suppress(TimeoutError, ForebayError):
@@ -24,7 +31,10 @@ async def hand_over(work: Awaitable[object], seconds: float = HANDOVER_SECONDS) 
 
 
 class EndSignal:
-    """Provides the future `ended` of a worker, a thread or an attachment. It needs no running loop."""
+    """Provides a client's `ended` future, which completes when that client stops.
+
+    Queue workers, Router endpoints and conduit sessions use it. It can be created without a running event loop.
+    """
 
     def __init__(self) -> None:
         self._future: asyncio.Future[None] | None = None
@@ -32,7 +42,10 @@ class EndSignal:
         self._error: BaseException | None = None
 
     def future(self) -> asyncio.Future[None]:
-        """Return the future. One that was cancelled, as by `gather` or `wait_for` of Python 3.11, is replaced."""
+        """Return the future that completes when the client has stopped.
+
+        If it was cancelled, as `gather` or `wait_for` can do in Python 3.11, a new one is created.
+        """
         if self._future is None or self._future.cancelled():
             self._future = _EndFuture(self)
             if self._has_ended:
@@ -40,12 +53,16 @@ class EndSignal:
         return self._future
 
     async def wait(self) -> None:
-        """Wait for the end without raising its error. Cancelling one caller affects no other."""
+        """Wait until the client has stopped.
+
+        This does not raise the error that stopped it. Cancelling one waiting task does not affect the other waiting
+        tasks.
+        """
         while not (future := self.future()).done():
             await asyncio.wait([future])
 
     def set(self, error: BaseException | None = None) -> None:
-        """Record the end, and the error that has caused it. Only the first call counts."""
+        """Record that the client has stopped, with the error that caused it, if any. Only the first call counts."""
         if self._has_ended:
             return
         self._has_ended, self._error = True, error
@@ -61,7 +78,10 @@ class EndSignal:
 
 
 class _EndFuture(asyncio.Future[None]):
-    """Unlike a plain future, it is not cancelled together with a task that awaits it."""
+    """The `ended` future of a client.
+
+    Unlike a plain future, it is not cancelled together with a task that awaits it.
+    """
 
     def __init__(self, signal: EndSignal) -> None:
         super().__init__(loop=asyncio.get_running_loop())

@@ -123,7 +123,10 @@ class InvalidArgumentError(ServiceError):
 
 
 def invalid_field(field: str, problem: str) -> InvalidArgumentError:
-    """Return the error for one invalid field of a request. `problem` continues the sentence that `field` begins."""
+    """Return the error for one invalid field of a request.
+
+    Its message is `field` followed by `problem`, such as "name" and "must not be empty".
+    """
     return InvalidArgumentError(f"{field} {problem}", violations=[FieldViolation(field, problem)])
 
 
@@ -189,7 +192,7 @@ class DeadlineExceededError(ServiceError):
 
 
 WRONG_SERVICE = "WRONG_SERVICE"
-"""The reason of an `UnimplementedError` from another kind of service than the call was meant for."""
+"""Error reason for a call that reached the wrong kind of Forebay service. An `UnimplementedError` carries it."""
 
 
 class UnimplementedError(ServiceError):

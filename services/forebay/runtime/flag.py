@@ -4,7 +4,10 @@ import asyncio
 
 
 class Flag:
-    """Behaves like `asyncio.Event`, whose deque of waiters takes 760 bytes even while it is empty."""
+    """A replacement for `asyncio.Event` that uses less memory.
+
+    `asyncio.Event` keeps its waiters in a deque, which takes 760 bytes even while it is empty.
+    """
 
     __slots__ = ("_is_set", "_waiters")
 
@@ -26,7 +29,7 @@ class Flag:
             waiters.clear()
 
     def clear(self) -> None:
-        """Make later calls of `wait` wait."""
+        """Clear the flag, so that later calls of `wait` block until it is set again."""
         self._is_set = False
 
     async def wait(self) -> None:

@@ -1,4 +1,8 @@
-"""Compares the resident memory of this process with its limit, as the last safeguard behind a service's estimates."""
+"""Compares the resident memory of this process with its limit.
+
+Services mainly control their memory by estimating what their data takes. This measurement is the last safeguard in case
+those estimates are too low.
+"""
 
 import ctypes
 import gc
@@ -11,21 +15,29 @@ from functools import cache
 BASE_BYTES = 64 << 20
 """Memory set aside for the interpreter and the libraries."""
 HIGH, CRITICAL = 0.7, 0.85
-"""Fractions of the headroom at which the pressure levels begin."""
+"""Fractions of the usable memory (the limit minus `BASE_BYTES`) at which high and critical pressure begin."""
 NEAR = 0.05
-"""Within this fraction of the headroom below the pressure, a process is near it."""
-FRUGAL, FRUGAL_TRIM_BYTES = 0.6, 128 << 10
-"""From this fraction of the headroom, the heap of each thread keeps only so much free memory at its end.
+"""Distance below the high-pressure threshold within which a process counts as near memory pressure.
 
-malloc_trim(3) returns that of the main thread alone. The others' could keep the pressure up for good.
+It is a fraction of the usable memory, which is the limit minus `BASE_BYTES`.
+"""
+FRUGAL, FRUGAL_TRIM_BYTES = 0.6, 128 << 10
+"""Settings that make the allocator return freed memory to the system sooner when memory use is high.
+
+Once the process uses more than the fraction `FRUGAL` of its usable memory, each thread's heap keeps at most
+`FRUGAL_TRIM_BYTES` of freed memory. This is needed because malloc_trim(3) releases only the main thread's freed memory.
+The freed memory of other threads could otherwise keep the memory pressure high forever.
 """
 TRIM_SECONDS, COLLECT_SECONDS = 0.05, 5.0
 """Minimum intervals between attempts to return free memory to the system, and between garbage collections."""
 MAX_REUSED_BYTES = 8 << 20
 COPIES, EXPECT_SECONDS = 3, 5.0
-"""Space is kept for this many copies of the largest piece of data that was handled within this time."""
+"""Settings for the memory that the process reserves for handling its next large message.
+
+The reserve is `COPIES` times the size of the largest data item handled in the last `EXPECT_SECONDS` seconds.
+"""
 UNLIMITED_SPARE_BYTES = 256 << 20
-"""Memory that a process without a limit is assumed to have to spare."""
+"""Bytes of free memory that `ProcessMemory.spare` reports if the process has no memory limit."""
 
 _M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD = -1, -3
 _libc = ctypes.CDLL(None)
@@ -36,13 +48,16 @@ class Pressure(IntEnum):
 
     NORMAL = 0
     HIGH = 1
-    """Caches are dropped, and nothing new is taken in."""
+    """Memory is short: the service should drop its caches, and accept no new data."""
     CRITICAL = 2
-    """Streams that may be receiving data are ended too."""
+    """Memory is nearly exhausted.
+
+    Besides the measures for `HIGH`, the service should end the streams on which clients may be sending it data.
+    """
 
 
 def headroom(limit: int) -> int:
-    """Return the part of a memory limit that is left for a service's work."""
+    """Return the usable bytes of a memory limit, which excludes `BASE_BYTES` for the interpreter and libraries."""
     return limit - BASE_BYTES
 
 
@@ -57,7 +72,10 @@ def resident_bytes() -> int:
 
 @cache
 def _statm(pid: int) -> int | None:
-    """Keep the file open, so that measuring works when descriptors have run out. A fork gets its own."""
+    """Return an open descriptor for this process's /proc/self/statm, or None if there is no such file.
+
+    It stays open, so that measuring works when descriptors have run out. A forked process opens its own.
+    """
     try:
         return os.open("/proc/self/statm", os.O_RDONLY)
     except FileNotFoundError:
@@ -65,7 +83,10 @@ def _statm(pid: int) -> int | None:
 
 
 def _portable_resident_bytes() -> int:
-    """Return 0 if it is unknown, so that only the service's own estimates apply."""
+    """Return this process's resident memory according to psutil, or 0 if psutil is missing or fails.
+
+    With 0, no memory pressure can be measured, so the service relies only on its own estimates of its memory use.
+    """
     try:
         import psutil
     except ImportError:
@@ -77,26 +98,38 @@ def _portable_resident_bytes() -> int:
 
 
 class ProcessMemory:
-    """The memory of a process. It has a limit only while the process runs a single service."""
+    """Measures this process's resident memory and compares it with a limit.
+
+    A limit is set only while the process runs a single service.
+    """
 
     def __init__(self) -> None:
         self.limit = 0
-        """Bytes; 0 for none."""
+        """The memory limit in bytes, or 0 for none."""
         self.resident = 0
-        """Bytes at the last call of `pressure` with a limit."""
+        """The process's resident memory in bytes, as last measured by `pressure`.
+
+        It is not measured while no memory limit is set.
+        """
         self.high = HIGH
-        """Fraction of the headroom at which the pressure begins."""
+        """Fraction of the usable memory (the limit minus `BASE_BYTES`) at which high memory pressure begins."""
         self._trim_at = self._collect_at = self._expected_until = 0.0
         self._expected = 0
         self._is_frugal = False
 
     def expect(self, size: int) -> None:
-        """Note that data of this size is being handled, so that the pressure rises before the next one cannot fit."""
+        """Record that a data item of `size` bytes is being handled.
+
+        For the next `EXPECT_SECONDS`, memory is reserved in case another item of that size arrives.
+        """
         if size >= self._expected:
             self._expected, self._expected_until = size, time.monotonic() + EXPECT_SECONDS
 
     def set_limit(self, limit: int) -> None:
-        """Set the limit, and scale the freed memory that the allocator keeps for reuse to it; see mallopt(3)."""
+        """Set the process's memory limit in bytes.
+
+        This also adapts to the limit how much freed memory the C allocator keeps for reuse; see mallopt(3).
+        """
         is_changed = limit != self.limit
         self.limit = limit
         if limit and is_changed:
@@ -110,11 +143,17 @@ class ProcessMemory:
 
     @property
     def is_near_pressure(self) -> bool:
-        """Whether the process was under pressure or `NEAR` it, at the last call of `pressure`."""
+        """Whether memory use was above or close to the threshold of high memory pressure when it was last measured.
+
+        `NEAR` defines how close.
+        """
         return bool(self.limit) and self.resident >= BASE_BYTES + headroom(self.limit) * (self.high - NEAR)
 
     def pressure(self) -> Pressure:
-        """Measure the pressure. Memory that is merely waiting to be reused is returned to the system first."""
+        """Measure how close the process is to its memory limit.
+
+        If memory is short, this tries to return freed memory to the operating system, and then measures again.
+        """
         if not self.limit:
             return Pressure.NORMAL
         if self._measure() and (now := time.monotonic()) >= self._trim_at:
@@ -128,11 +167,18 @@ class ProcessMemory:
         return self._level()
 
     def can_receive(self, size: int) -> bool:
-        """Return False if the process is under pressure, and copies of `size` bytes would exceed its limit."""
+        """Return whether the process has enough memory to receive a message of `size` bytes.
+
+        It is False only under memory pressure, if `COPIES` copies of the message would exceed the limit.
+        """
         return not self.pressure() or self.resident + COPIES * size <= self.limit
 
     def spare(self) -> int:
-        """Return how many bytes fit with their copies before the pressure rises, as of the last call of `pressure`."""
+        """Return how many more bytes of data the process can accept before it comes under memory pressure.
+
+        The result assumes that each byte of data takes `COPIES` bytes of memory, because data is copied while it is
+        handled. It is based on the memory use that the last call of `pressure` measured.
+        """
         if not self.limit:
             return UNLIMITED_SPARE_BYTES
         if self._level():
@@ -140,7 +186,10 @@ class ProcessMemory:
         return int(BASE_BYTES + headroom(self.limit) * self.high - self.resident) // COPIES
 
     def make_room(self, size: int) -> None:
-        """Return free memory to the system now, if copies of `size` bytes would bring the process near its limit."""
+        """Prepare for handling `size` bytes of data, by returning freed memory to the operating system if needed.
+
+        That is done if `COPIES` copies of the data would bring the process close to its memory limit.
+        """
         if self.limit and resident_bytes() + COPIES * size > BASE_BYTES + headroom(self.limit) * CRITICAL:
             _release_free_memory()
 
@@ -167,10 +216,13 @@ def _release_free_memory() -> None:
 
 
 def _next_time(started: float, interval: float) -> float:
-    """Return when to repeat work that has just ended, so that it takes at most a twentieth of the time."""
+    """Return the earliest monotonic time at which to repeat a maintenance step that began at `started`.
+
+    The pause is at least `interval`, and at least twenty times as long as the step took.
+    """
     now = time.monotonic()
     return now + max(interval, 20 * (now - started))
 
 
 PROCESS = ProcessMemory()
-"""The memory of this process."""
+"""The shared object that measures this process's memory use and compares it with the memory limit."""

@@ -7,23 +7,34 @@ from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 
 COLLECT_AFTER = 50_000
-"""Net allocations between collections. Forebay creates few cycles, and a batch of records should not trigger one."""
+"""Threshold of Python's garbage collector: the net number of new objects that triggers a collection.
+
+It is set high, so that handling one batch of records does not trigger a collection. That is safe because Forebay
+creates few reference cycles.
+"""
 COLLECT_SECONDS = 30.0
 MAX_COLLECTED_BLOCKS = 1_000_000
-"""A process with more allocated blocks gets no regular collection, because clients would notice the pause."""
+"""Maximum number of allocated memory blocks at which the periodic garbage collection still runs.
+
+In a larger process, a full collection would pause the service long enough for clients to notice.
+"""
 
 
 def tune_garbage_collector() -> None:
-    """Shorten a command's start and exit, during which collections would scan modules that are never freed."""
+    """Make a command start and exit faster, by running the garbage collector less often.
+
+    Collections during start-up and exit would only scan imported modules, which are never freed.
+    """
     gc.set_threshold(COLLECT_AFTER)
     atexit.register(gc.freeze)
 
 
 @contextmanager
 def freeze_after_startup() -> Iterator[None]:
-    """Exclude the imported modules from later collections, and collect the garbage of the block.
+    """Wrap a service's start-up: exclude all existing objects from garbage collection, and collect afterward.
 
-    What the block creates is not excluded: a recovered queue must be freed when it is deleted.
+    The objects that exist before the block are mainly imported modules, which are never freed. Objects that the block
+    creates stay collectable, because a queue that is loaded at start-up must be freed if it is deleted later.
     """
     gc.freeze()
     yield
@@ -32,9 +43,10 @@ def freeze_after_startup() -> Iterator[None]:
 
 
 async def collect_regularly(sleep: Callable[[float], Awaitable[None]]) -> None:
-    """Free the cycles that closed connections leave. With `COLLECT_AFTER` alone, older ones would gather for hours.
+    """Run a full garbage collection at regular intervals, to free the reference cycles of closed connections.
 
-    Not all of them can be avoided: grpcio leaves one for each call.
+    With only the `COLLECT_AFTER` threshold, cycles of long-lived objects would pile up for hours. Some cycles cannot be
+    avoided: grpcio leaves one behind for each call.
     """
     while True:
         await sleep(COLLECT_SECONDS)
@@ -44,7 +56,11 @@ async def collect_regularly(sleep: Callable[[float], Awaitable[None]]) -> None:
 
 @contextmanager
 def collection_paused() -> Iterator[None]:
-    """Disable the cyclic garbage collector, which would repeatedly scan millions of acyclic records."""
+    """Disable Python's cyclic garbage collector for the duration of a `with` block.
+
+    Use it while creating millions of objects without reference cycles, which the collector would scan repeatedly for no
+    gain.
+    """
     enabled = gc.isenabled()
     gc.disable()
     try:

@@ -1,4 +1,7 @@
-"""An alias of `object_storage` for `forebay-spark` up to 0.7.0, which does not pin the version of the client."""
+"""The former name of the `object_storage` package, kept for compatibility.
+
+`forebay-spark` up to 0.7.0 imports it, and can be installed together with a newer Forebay client.
+"""
 
 import sys
 

@@ -21,16 +21,19 @@ if TYPE_CHECKING:  # Spark workers reach this module through `Degradation`, and 
     from forebay.util.spill_usage import SpillUsage
 
 GRACE_SECONDS = 10.0
-"""Time for which a peer or an endpoint may fail before that is a degradation. A restart or failover is quicker."""
+"""Seconds for which a remote peer or endpoint may fail before the service reports itself as degraded.
+
+A restart or a failover of the remote side takes less time than this, and so is not reported.
+"""
 LISTED_BACKLOGS = 5
-"""Number of the largest backlogs that a status names."""
+"""Maximum number of message backlogs that a service lists in its status. The largest ones are listed."""
 
 
 class SpillBacklog(NamedTuple):
-    """What a service keeps in its Spill for one receiver."""
+    """The backlog that a service keeps in its Spill (Redis) for one receiver, such as a peer."""
 
     name: str
-    """The receiver's type and name, e.g. `peer east`."""
+    """The type and name of the receiver that the backlog is kept for, such as `peer east` for a peer named east."""
     memory_bytes: int
 
 
@@ -44,14 +47,15 @@ class Degradation(NamedTuple):
     kind: str = ""
     """Kind of the affected resource, e.g. `Spill`; empty for the service itself."""
     name: str = ""
-    """Name of that resource, in the service's namespace."""
+    """Name of the affected resource, in the service's namespace."""
 
 
 class Service(Protocol):
-    """A Forebay service. All methods are called on the event loop.
+    """The interface that a Forebay server implements to be run by a `Host`.
 
-    The host calls `register`, `start` and `apply`, and then reports readiness. It calls `apply` again for each newer
-    configuration, and `quiesce` and `drain` at shutdown. Subclasses may omit the methods that have a default here.
+    All methods are called on the event loop. At startup, the host calls `register`, `start` and `apply`, and then
+    reports readiness. It calls `apply` again for each newer configuration. At shutdown, it calls `quiesce` and then
+    `drain`. Subclasses may omit the methods that have a default implementation.
     """
 
     name: str
@@ -59,7 +63,10 @@ class Service(Protocol):
     watched: Collection[str] = ()
     """Methods that the operator calls to read the service's status, as `package.Service/Method`."""
     fixed_window: bool = False
-    """Keeps gRPC from growing its receive window, which buffers 4 MB for each stream that the service does not read."""
+    """Whether to keep gRPC's HTTP/2 receive window at a fixed size.
+
+    Otherwise gRPC enlarges the window, and can then buffer 4 MB for each stream that the service is not reading.
+    """
 
     def register(self, server: grpc.aio.Server) -> Sequence[str]:
         """Add the servicers, and return the full names of their gRPC services for health checks and reflection.
@@ -83,20 +90,26 @@ class Service(Protocol):
         ...
 
     async def drain(self) -> None:
-        """Finish or hand back in-flight work, and flush it. Called after all gRPC calls have ended.
+        """Shut the service down: finish or requeue its work in progress, and flush its data.
 
-        It is also called if `start` failed or was interrupted.
+        The host calls this after all gRPC calls have ended. It also calls it if `start` failed or was interrupted.
         """
         ...
 
     def quiesce(self) -> None:
-        """Begin shutting down: refuse new work, and end long streams, with UNAVAILABLE if they have work left."""
+        """Begin shutting down: refuse new work, and end the long-running gRPC streams.
+
+        A stream that still has unfinished work is ended with the status UNAVAILABLE.
+        """
 
     async def flush_streams(self, deadline: float) -> None:
-        """After `quiesce`, wait briefly for the last responses that no client will acknowledge.
+        """During shutdown, wait briefly until final responses that clients do not acknowledge have been written.
 
-        The server then stops, and waits until clients have received what it has written by then. Later responses can
-        be lost with their connection. Calls are cancelled at `deadline`, a time of the event loop.
+        This is called after `quiesce` and before the gRPC server stops. The stopping server waits until clients have
+        received the responses that were already written. A response that is written later can be lost when its
+        connection closes.
+
+        `deadline` is the event loop time at which the remaining calls are cancelled.
         """
         return
 
@@ -109,7 +122,11 @@ class Service(Protocol):
         return ()
 
     def warnings(self) -> Sequence[Degradation]:
-        """Return what may need attention but also occurs in a healthy service, and so must not fail a health check."""
+        """Return the service's current warnings.
+
+        A warning may need attention, but can also occur in a healthy service. It must therefore not fail a health
+        check.
+        """
         return ()
 
     def spill_backlogs(self) -> Sequence[SpillBacklog]:
@@ -117,27 +134,36 @@ class Service(Protocol):
         return ()
 
     def packable_bytes(self) -> int:
-        """Return the size of the entries that a compaction could still pack, in the backlog that has the most."""
+        """Return how many bytes a compaction job could still compress in one of the service's backlogs in Redis.
+
+        The result is for the backlog that has the most such bytes.
+        """
         return 0
 
     def spill_usage(self) -> SpillUsage | None:
-        """Return the memory of the service's Spill; None without one."""
+        """Return the memory usage of the service's Spill (Redis), or None if it has no Spill."""
         return None
 
     def access(self) -> Sequence[AccessRule]:
-        """Return the access rules. An empty list allows every certificate from our CA."""
+        """Return the access rules. An empty list places no restriction on callers; see `Authorizer`."""
         return ()
 
     def is_unlisted_client(self, principal: str) -> bool:
-        """Return whether a certificate name is that of a client which is not, or no longer, in `spec.clients`."""
+        """Return whether `principal` is the certificate name of a client that `spec.clients` does not list.
+
+        For example, the client may have been removed from that list.
+        """
         return False
 
     def memory_limit(self) -> int:
-        """Return the bytes that a process with only this service may use; 0 for no limit."""
+        """Return the memory limit in bytes for a process that runs only this service, or 0 for no limit."""
         return 0
 
     def stream_limit(self) -> int | None:
-        """Return the number of clients' streams that fit in memory; None if memory is no limit."""
+        """Return the maximum number of client gRPC streams that the service has memory for.
+
+        None means that memory does not limit their number.
+        """
         return None
 
     def pages(self) -> Mapping[str, Handler]:
@@ -146,14 +172,23 @@ class Service(Protocol):
 
 
 class ResourceService(Service):
-    """A service that runs one resource of its configuration, and can predict the effect of a new one."""
+    """A service that is defined by one resource in its configuration, such as a Store.
+
+    It can predict the effect of a new configuration before that is applied.
+    """
 
     resource: Identity
     on_data_changed: Callable[[], Awaitable[None]] | None = None
-    """Set by the host."""
+    """A callback that makes the service apply its current configuration again.
+
+    The `Host` sets it, and the service calls it after its stored data has changed.
+    """
 
     async def data_changed(self) -> None:
-        """Have the current configuration applied again, to update the results that depend on stored data."""
+        """Report that the service's stored data has changed, so that the current configuration is applied again.
+
+        This refreshes the reported results of the resources whose validity depends on stored data.
+        """
         if self.on_data_changed:
             await self.on_data_changed()
 
@@ -162,9 +197,15 @@ class ResourceService(Service):
         return True
 
     async def route(self, call: grpc.HandlerCallDetails, handler: RpcHandler) -> RpcHandler:
-        """Return the handler for a call. Like the registered one, it runs only if the caller is authorized."""
+        """Choose the handler for an incoming gRPC call. The default returns the registered `handler`.
+
+        A subclass may return a different handler, which also runs only if the caller is authorized.
+        """
         return handler
 
     @abstractmethod
     async def plan(self, document: ConfigDocument) -> Plan:
-        """Return the results that `apply` would give, and its effect on stored data. Works before `start` too."""
+        """Predict the effect of a configuration without applying it.
+
+        The plan has the result for each resource, and the effect on stored data. This also works before `start`.
+        """

@@ -41,7 +41,7 @@ class ServiceState:
         return self.phase is Phase.READY and (not isinstance(service, ResourceService) or service.ready())
 
     def degradations(self) -> list[Degradation]:
-        """Return the degradations of the service and its certificates."""
+        """Return the current problems that impair the service, its gRPC server or its certificates."""
         found = [*self._service.degradations(), *self.runtime_degradations()]
         if self.certificates is not None and self.certificates.problem:
             expires = self.certificates.expires
@@ -52,19 +52,22 @@ class ServiceState:
         return found
 
     def warnings(self) -> list[Degradation]:
-        """Return the warnings of the service."""
+        """Return the service's warnings: conditions that may need attention, but do not make it unhealthy."""
         return list(self._service.warnings())
 
     def spill_backlogs(self) -> list[SpillBacklog]:
-        """Return the largest backlogs of the service in its Spill."""
+        """Return the largest message backlogs that the service keeps in its Spill (Redis)."""
         return list(self._service.spill_backlogs())
 
     def packable_bytes(self) -> int:
-        """Return the most that a compaction could pack in one backlog of the service."""
+        """Return how many bytes a compaction job could still compress in one of the service's backlogs in Redis.
+
+        The result is for the backlog that has the most such bytes.
+        """
         return self._service.packable_bytes()
 
     def spill_usage(self) -> SpillUsage | None:
-        """Return the memory of the service's Spill; None without one."""
+        """Return the memory usage of the service's Spill (Redis), or None if it has no Spill."""
         return self._service.spill_usage()
 
     def admit(self) -> None:

@@ -87,7 +87,7 @@ class Supervisor:
             await self._clock.sleep(delay)
 
     async def crashed(self) -> TaskCrashedError:
-        """Wait until a task without `restart` crashes, and return the error for the first such crash."""
+        """Wait for the first crash of a task that is not restarted automatically, and return the error."""
         await self._crashed.wait()
         assert self._crash is not None  # noqa: S101 set before the event
         return self._crash

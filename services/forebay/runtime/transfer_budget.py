@@ -6,31 +6,41 @@ from collections.abc import Callable, Hashable, Iterator
 from contextlib import contextmanager
 
 LAPSE_SECONDS = 0.25
-"""While others wait, a reservation stops counting after this time. Its peer is then idle, slow or not reading."""
+"""Seconds after which a transfer's reserved bytes are given back to the budget if other transfers are waiting.
+
+A transfer takes that long if the other side is idle, slow or not reading, and it must not hold up the rest.
+"""
 
 
 class TransferBudget:
-    """Reservations in bytes, by holder. One may start while any of the budget is left, so that every size fits.
+    """Limits the total bytes of memory that concurrent data transfers reserve.
 
-    Waiters are resumed in order. The memory of lapsed reservations is bounded only by `memory.ProcessMemory`.
+    A transfer may start as long as any of the budget is left, even if it needs more than that. A transfer of any size
+    can therefore run. Waiting transfers are resumed in order.
+
+    A reservation can expire after `LAPSE_SECONDS`. The budget then no longer counts that transfer's memory, which only
+    the process-wide check in `memory.ProcessMemory` still limits.
     """
 
     def __init__(self, limit: int) -> None:
         self._limit = limit
         self.lapse_factor = 1.0
-        """Multiplies `LAPSE_SECONDS`."""
+        """A multiplier for `LAPSE_SECONDS`, the time after which a stalled transfer can lose its reserved bytes."""
         self.pinned = 0
-        """Bytes that count until they are unpinned, however long that takes."""
+        """The number of bytes in the budget that stay reserved until they are explicitly released.
+
+        They never expire, unlike the bytes that an ordinary transfer reserves.
+        """
         self._used = 0
         self._held: OrderedDict[Hashable, tuple[int, float]] = OrderedDict()
-        """Size and start time, oldest first."""
+        """The reserved bytes and the start time of each transfer in progress, oldest first."""
         self._waiting: OrderedDict[Hashable, Callable[[], None]] = OrderedDict()
         self._timer: asyncio.TimerHandle | None = None
         self._resuming: asyncio.Handle | None = None
 
     @property
     def limit(self) -> int:
-        """The size of the budget in bytes."""
+        """The number of bytes that concurrent transfers may reserve before new transfers have to wait."""
         return self._limit
 
     @limit.setter
@@ -40,7 +50,10 @@ class TransferBudget:
 
     @property
     def available(self) -> bool:
-        """Whether a transfer may start now, without overtaking a waiting one."""
+        """Whether a new transfer may start now.
+
+        Some of the byte budget must be left, and no other transfer may be waiting.
+        """
         return self._used < self._limit and not self._waiting
 
     @property
@@ -49,32 +62,38 @@ class TransferBudget:
         return len(self._waiting)
 
     def hold(self, holder: Hashable, size: int) -> None:
-        """Reserve bytes, replacing the holder's earlier reservation."""
+        """Reserve `size` bytes of the budget for the transfer `holder`, without waiting.
+
+        This replaces any earlier reservation of that transfer.
+        """
         if holder in self._held:
             self.release(holder)
         self._held[holder] = size, asyncio.get_running_loop().time()
         self._used += size
 
     def release(self, holder: Hashable) -> None:
-        """End a reservation, if there is one."""
+        """Return the bytes that the transfer `holder` has reserved, if any, to the budget."""
         if held := self._held.pop(holder, None):
             self._used -= held[0]
             self._resume_soon()
 
     def pin(self, size: int) -> None:
-        """Count bytes that do not lapse. A negative size unpins them."""
+        """Count `size` bytes against the budget until they are released by a call with a negative `size`.
+
+        Unlike a transfer's reservation, these bytes never expire.
+        """
         self.pinned += size
         self._used += size
         if self._waiting:
             self._resume_soon()
 
     def wait(self, waiter: Hashable, resume: Callable[[], None]) -> None:
-        """Call `resume` once, when it is this waiter's turn to start one transfer."""
+        """Queue `waiter` for the budget, and call `resume` once when it may start a transfer."""
         self._waiting.setdefault(waiter, resume)
         self._resume_soon()
 
     async def acquire(self, holder: Hashable, size: int) -> None:
-        """Wait for a turn, and reserve bytes."""
+        """Wait until the budget has room and earlier waiters have started, then reserve `size` bytes for `holder`."""
         if self.available:
             self.hold(holder, size)
             return
@@ -95,9 +114,10 @@ class TransferBudget:
 
     @contextmanager
     def holder(self) -> Iterator[Hashable]:
-        """Provide a new holder, whose reservation ends in the loop iteration after the block.
+        """Provide a new key under which the block can reserve bytes, and release that reservation after the block.
 
-        A read from the page cache does not yield, so any number could otherwise precede the next memory check.
+        The release is delayed by one iteration of the event loop. A read from the page cache completes without yielding
+        to the loop. With an immediate release, any number of such reads could run before the next memory check.
         """
         holder, loop = object(), asyncio.get_running_loop()
         try:

@@ -27,21 +27,22 @@ class Configuration:
         self._apply = apply
         self._service = service
         self._document = ConfigDocument(0)
-        """The last document that the service did not ignore."""
+        """The last applied configuration document. A document that lacks the service's own resource is not kept."""
         self._lock = asyncio.Lock()
         self._working: set[asyncio.Task[Any]] = set()
         self.revisions = Revisions()
 
     @property
     def document(self) -> ConfigDocument:
-        """The applied document."""
+        """The last applied configuration document, ignoring any that lacked the service's own resource."""
         return self._document
 
     async def apply(self, document: ConfigDocument, *, merge: bool = False) -> bool:
-        """Apply a document. Returns False, and does nothing, if its revision is not newer than the applied one.
+        """Apply a configuration document to the service.
 
-        If the service raises, the revision is unchanged, so the document can be sent again. Cancelling the caller does
-        not interrupt the work, because that would leave the configuration half applied.
+        Returns False, and does nothing, if the document's revision is not newer than the applied one. If the service
+        raises an exception, the applied revision stays unchanged, so the same document can be sent again. Cancelling
+        the caller does not interrupt the work, because that would leave the configuration half applied.
         """
         return await self._shielded(self._apply_if_newer(document, merge))
 
@@ -50,7 +51,10 @@ class Configuration:
         await self._shielded(self._apply_again())
 
     async def plan(self, document: ConfigDocument, *, merge: bool = False) -> Plan:
-        """Return what `apply` would do. Raises `UnimplementedError` if the service cannot predict that."""
+        """Predict the effect of applying a configuration document, without applying it.
+
+        Raises `UnimplementedError` if the service cannot predict that.
+        """
         if self._service is None:
             raise UnimplementedError("this service cannot evaluate a configuration without applying it")
         async with self._lock:
@@ -81,7 +85,9 @@ class Configuration:
         if self._service is None or changes.contains(document, self._service.resource):
             self._document = document
         self.revisions.applied(document.revision, results)
-        refused = {f"{each.kind} {each.name}": each.violations for each in results if not each.applied}
+        refused = {f"{result.kind} {result.name}": result.violations for result in results if not result.applied}
         for resource, violations in refused.items():
-            log.warning("resource not applied", resource=resource, problems=[": ".join(each) for each in violations])
+            log.warning(
+                "resource not applied", resource=resource, problems=[": ".join(problem) for problem in violations]
+            )
         log.info("configuration applied", revision=document.revision, resources=len(results), refused=[*refused])

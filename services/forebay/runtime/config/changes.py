@@ -16,7 +16,10 @@ Identity = tuple[str, str, str]
 
 
 class Action(Enum):
-    """The effect of a configuration on one resource; see `config.proto`."""
+    """What applying a new configuration does to one resource, such as adding, changing or removing it.
+
+    `config.proto` describes each value.
+    """
 
     UNCHANGED = "unchanged"
     ADD = "add"
@@ -27,7 +30,7 @@ class Action(Enum):
 
 
 class Change(NamedTuple):
-    """The action on one resource, and the number of messages affected."""
+    """What a new configuration does to one resource, and the number of messages that this affects."""
 
     action: Action
     messages: int = 0
@@ -41,12 +44,12 @@ class Plan(NamedTuple):
 
 
 def contains(document: ConfigDocument, resource: Identity) -> bool:
-    """Return whether a document has a manifest for a resource, valid or not."""
+    """Return whether a configuration document has a manifest for `resource`. An invalid manifest counts too."""
     return any(identify(manifest).identity == resource for manifest in document.manifests)
 
 
 def merge(base: ConfigDocument, update: ConfigDocument) -> ConfigDocument:
-    """Return `update` with the resources and Secret keys of `base` that it lacks."""
+    """Merge two configuration documents. If both have the same resource or Secret key, `update` takes precedence."""
     updated = {identify(manifest).identity for manifest in update.manifests}
     kept = [manifest for manifest in base.manifests if identify(manifest).identity not in updated]
     secrets = {
@@ -57,7 +60,10 @@ def merge(base: ConfigDocument, update: ConfigDocument) -> ConfigDocument:
 
 
 def compare(before: ConfigDocument, after: ConfigDocument, service: Identity) -> dict[Identity, Change]:
-    """Return the changes to a service, its Spill and its children. Stored data is not considered."""
+    """Return which resources are added, changed, unchanged or removed between two configuration documents.
+
+    Only the service, its Spill and its child resources are compared, and stored data is not considered.
+    """
     if not contains(after, service):
         return {}  # the service ignores such a document
     old, new = _declarations(before, service), _declarations(after, service)
@@ -71,14 +77,17 @@ def compare(before: ConfigDocument, after: ConfigDocument, service: Identity) ->
 
 
 class _Declaration(NamedTuple):
-    """A resource in a document."""
+    """One resource as a configuration document declares it, for comparison with another version of it."""
 
     reading: ParsedManifest
     manifest: Mapping[str, Any]
     document: ConfigDocument
 
     def same_as(self, other: "_Declaration") -> bool:
-        """Return whether both would behave alike. `read_objects` gives unchanged manifests the same resource."""
+        """Return whether this version of a resource would behave like `other`.
+
+        The check is fast for an unchanged manifest, for which `read_objects` returns the same object.
+        """
         resource = self.reading.resource
         if resource and resource is other.reading.resource and self.document.secrets == other.document.secrets:
             return True
@@ -109,7 +118,7 @@ def _related(readings: Iterable[ParsedManifest], service: Identity) -> set[Ident
 
 
 def _content(reading: ParsedManifest, manifest: Mapping[str, Any], document: ConfigDocument) -> object:
-    """Return a value that differs whenever the resource would behave differently."""
+    """Return a resource's spec and the Secret values that it uses, for detecting a change in its configuration."""
     if reading.resource is None:
         return manifest.get("spec")
     secrets = [

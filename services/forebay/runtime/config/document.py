@@ -19,7 +19,10 @@ MIN_KEY_BYTES, MAX_KEY_BYTES = 16, 64
 
 @dataclass(frozen=True)
 class ConfigDocument:
-    """One revision of a service's manifests and the secrets that they refer to."""
+    """One version of a service's configuration.
+
+    It consists of a revision number, the manifests of the resources, and the Secret values that they refer to.
+    """
 
     revision: int
     """Starts at 1 and increases with every change."""
@@ -28,7 +31,10 @@ class ConfigDocument:
     secrets: Mapping[str, Mapping[str, Secret]] = field(default_factory=dict)
     """Keys and values of each Secret, by `namespace/name`."""
     from_kubernetes: bool = False
-    """Set by the pod that receives it, and not encoded: a resource that disappears was deleted through Kubernetes."""
+    """Whether the document came from the operator, so that a resource that disappears was deleted through Kubernetes.
+
+    The pod that receives the document sets this, and it is not encoded.
+    """
 
     def referenced(self, namespace: str, name: str, key: str, source: str) -> Secret:
         """Return the value of a Secret key. Raises `FieldError` for the field `source` if it is missing."""
@@ -38,7 +44,10 @@ class ConfigDocument:
         return value
 
     def referenced_key(self, namespace: str, name: str, key: str, source: str) -> bytes:
-        """Like `referenced`, but return a datagram authentication key as bytes and validate its length."""
+        """Return the value of a Secret key as bytes, for use as a key that authenticates datagrams.
+
+        Raises `FieldError` for the field `source` if the value is missing, too short or too long.
+        """
         found = self.referenced(namespace, name, key, source).reveal().encode()
         if not MIN_KEY_BYTES <= len(found) <= MAX_KEY_BYTES:
             raise FieldError(source, f"the key must be {MIN_KEY_BYTES} to {MAX_KEY_BYTES} bytes, not {len(found)}")
@@ -51,7 +60,7 @@ def encode(document: ConfigDocument) -> bytes:
 
 
 def serialized(document: ConfigDocument) -> bytes:
-    """Return the JSON that `encode` compresses."""
+    """Serialize a configuration's manifests and Secret values as uncompressed JSON."""
     content = {
         "manifests": document.manifests,
         "secrets": {

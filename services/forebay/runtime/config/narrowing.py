@@ -1,4 +1,8 @@
-"""Applies to a running configuration what a rejected or paused one takes away; see `forebay.api.narrowing`."""
+"""Applies only the revocations of access from a new configuration to the running one.
+
+A revocation, such as a removed user, thus takes effect even if the new configuration as a whole is rejected or paused.
+See `forebay.api.narrowing`.
+"""
 
 from collections.abc import Callable, Container, Mapping
 from dataclasses import dataclass, field, replace
@@ -23,14 +27,23 @@ Secrets = dict[str, dict[str, Secret]]
 
 @dataclass(frozen=True)
 class StatedConfig:
-    """A configuration that is not applied. Its manifests may have any form."""
+    """A configuration as the user wrote it, before it is validated or applied.
+
+    Its manifests may be invalid in any way.
+    """
 
     manifests: Mapping[Identity, Manifest]
-    """An empty one is unreadable, and so changes nothing."""
+    """The manifests that the user has written, by kind, namespace and name.
+
+    A manifest that could not be read is represented by an empty one, which revokes no access.
+    """
     secrets: Mapping[str, Mapping[str, Secret] | None] = field(repr=False)
-    """None for an unreadable Secret."""
+    """The keys and values of each Secret by name, or None for a Secret that is unreadable."""
     is_complete: bool = True
-    """Whether what is not among them has really been removed."""
+    """Whether this configuration lists all of the user's resources and Secrets.
+
+    If so, a resource or Secret that is missing from it counts as deleted.
+    """
 
 
 def narrowed(
@@ -39,7 +52,11 @@ def narrowed(
     service: Identity,
     concerns: Callable[[Manifest], bool] = lambda _: True,
 ) -> ConfigDocument:
-    """Return a service's configuration without the access that `stated` takes from the resources that it `concerns`."""
+    """Return a copy of the `running` configuration without the access that the newer `stated` one revokes.
+
+    `stated` is what the user has written but is not applied. Only the resources for which `concerns` returns True are
+    changed.
+    """
     secrets = {name: dict(keys) for name, keys in running.secrets.items()}
     narrowing = _Narrowing(running, stated, secrets)
     manifests = []
@@ -58,7 +75,10 @@ def narrowed(
 
 @dataclass
 class _Narrowing:
-    """Narrows single manifests, and puts the values that they then need into `secrets`."""
+    """Removes the access that a newer configuration revokes from the running manifests, one at a time.
+
+    If a changed manifest needs different Secret values, they are written to `secrets`.
+    """
 
     running: ConfigDocument
     stated: StatedConfig
@@ -80,7 +100,10 @@ class _Narrowing:
         return _with_changes(manifest, reading.resource, service)
 
     def _narrow_key_file(self, name: str, key: str) -> None:
-        """Keep only the devices that a ConduitNode's key file still lists."""
+        """Remove the device keys that the user's new configuration revokes from a ConduitNode's key list.
+
+        The list is the value `key` of the Secret `name` in the running configuration.
+        """
         stated = self.stated.secrets.get(name, {} if self.stated.is_complete else None)
         previous = self.secrets.get(name, {}).get(key)
         if stated is None or previous is None:
@@ -91,12 +114,17 @@ class _Narrowing:
             del self.secrets[name][key]
 
     def hosts(self, store: Identity) -> set[str]:
-        """Return the virtual hosts that the Store keeps."""
-        manifests = (each for each in self.running.manifests if each.get("kind") == "Store")
-        resource = read_object(next((each for each in manifests if identify(each).identity == store), {}), lenient=True)
+        """Return the names of a Store's virtual hosts according to the new configuration, which was not applied.
+
+        The default virtual host is always included.
+        """
+        manifests = (manifest for manifest in self.running.manifests if manifest.get("kind") == "Store")
+        resource = read_object(
+            next((store_body for store_body in manifests if identify(store_body).identity == store), {}), lenient=True
+        )
         before = resource.resource.spec.virtual_hosts if isinstance(resource.resource, Store) else ()
         spec = self.stated.manifests.get(store, {}).get("spec")
-        return {DEFAULT_HOST, *(each.name for each in stated_field(StoreSpec, spec, "virtual_hosts", before))}
+        return {DEFAULT_HOST, *(host.name for host in stated_field(StoreSpec, spec, "virtual_hosts", before))}
 
     def user(self, manifest: Manifest, hosts: Container[str]) -> Manifest | None:
         reading = read_object(manifest, lenient=True)
@@ -127,7 +155,10 @@ class _Narrowing:
 
 
 def _with_changes(manifest: Manifest, before: Resource, after: Resource) -> Manifest:
-    """Return a manifest with the changed fields of its spec. The others keep their form, even if unknown here."""
+    """Return a copy of a raw manifest to which the spec changes from `before` to `after` are applied.
+
+    All other fields stay as the user wrote them, even fields that this release does not know.
+    """
     if after.spec == before.spec:
         return manifest
     spec = dict(manifest.get("spec") or {})

@@ -1,6 +1,7 @@
-"""A large configuration document as parts, so that a change is encoded, stored and sent without the rest.
+"""Splits a large configuration document into parts, so that only changed parts are stored and sent again.
 
-A part is zlib-compressed JSON. It is stored as pieces, whose names are their digests, and an index lists those.
+Each part is encoded as zlib-compressed JSON. For storage, the encoded part is cut into pieces of limited size, and each
+piece is named after its hash. An index file lists the pieces of every part.
 """
 
 import json
@@ -18,9 +19,16 @@ from forebay.runtime.errors import FailedPreconditionError
 from forebay.runtime.security.secret import Secret
 
 INDEX = "index"
-"""The file that a mounted configuration has instead of `document`."""
+"""Name of the index file of a configuration that is split into parts.
+
+The file lists the stored pieces of each part. In the configuration directory that is mounted into a pod, it takes the
+place of the file `document`.
+"""
 MOUNT_SUFFIX = "-parts"
-"""Added to the directory of the index, it gives the one with the pieces that are not beside the index."""
+"""Name suffix of the second directory in which a pod finds pieces of a split configuration.
+
+For example, if the index file is in `config`, further pieces are in `config-parts`.
+"""
 PIECE_BYTES = 128 * 1024
 
 Secrets = Mapping[str, Mapping[str, Secret]]
@@ -28,10 +36,10 @@ Secrets = Mapping[str, Mapping[str, Secret]]
 
 @dataclass(frozen=True)
 class Part:
-    """Some manifests and Secret values, and their encoding."""
+    """One part of a split configuration document: some manifests and Secret values, and their encoding."""
 
     label: str
-    """The same in each version of a part."""
+    """A stable name for this part. Unlike `name`, which is a hash, it stays the same when the content changes."""
     manifests: Sequence[dict[str, Any]]
     secrets: Secrets
     data: bytes = field(repr=False)
@@ -39,23 +47,27 @@ class Part:
 
     @cached_property
     def name(self) -> str:
-        """The digest of its encoding."""
+        """The part's name, which is the digest of its encoding."""
         return piece_name(self.data)
 
     @cached_property
     def pieces(self) -> Mapping[str, memoryview]:
-        """The slices of its encoding in order, by name."""
+        """The part's encoded data, cut into pieces for storage. It maps each piece's hash to its bytes, in order."""
         slices = (memoryview(self.data)[at : at + PIECE_BYTES] for at in range(0, len(self.data), PIECE_BYTES))
-        return {piece_name(each): each for each in slices}
+        return {piece_name(piece): piece for piece in slices}
 
 
 def piece_name(data: bytes | memoryview) -> str:
-    """Return the name of a piece."""
+    """Return the name under which a piece of an encoded configuration is stored, which is its digest."""
     return sha256(data).hexdigest()[:32]
 
 
 def encode_part(label: str, manifests: Sequence[dict[str, Any]], secrets: Secrets) -> Part:
-    """Encode a part. Its salt keeps the digest, which is not secret, from confirming a guessed password."""
+    """Encode and compress manifests and Secret values as one part of a large, split configuration.
+
+    The digest of a part is not secret. The part therefore includes a random salt, so that the digest cannot be used to
+    test password guesses.
+    """
     texts = {name: {key: value.reveal() for key, value in values.items()} for name, values in secrets.items()}
     content = {"label": label, "salt": token_hex(16), "manifests": manifests, "texts": texts}
     text = json.dumps(content, separators=(",", ":")).encode()
@@ -68,7 +80,7 @@ def decode_part(data: bytes) -> Part:
     content = parsed(text)
     manifests = content.get("manifests")
     texts = content.get("texts")
-    if not isinstance(manifests, list) or not all(isinstance(each, dict) for each in manifests):
+    if not isinstance(manifests, list) or not all(isinstance(item, dict) for item in manifests):
         raise invalid_document("parts.manifests", "must be a list of objects")
     if not isinstance(texts, dict) or not all(map(_has_only_strings, texts.values())):
         raise invalid_document("parts.texts", "must be an object of objects with string values")
@@ -77,11 +89,14 @@ def decode_part(data: bytes) -> Part:
 
 
 def _has_only_strings(values: object) -> bool:
-    return isinstance(values, dict) and all(isinstance(each, str) for each in values.values())
+    return isinstance(values, dict) and all(isinstance(value, str) for value in values.values())
 
 
 def within_limit(parts: Iterable[Part]) -> list[Part]:
-    """Collect parts. Raises `InvalidArgumentError` as soon as they exceed the limit of one document."""
+    """Return the parts of a split configuration as a list, checking their total decompressed size.
+
+    Raises `InvalidArgumentError` as soon as it exceeds `INFLATED_LIMIT`.
+    """
     found = []
     total = 0
     for part in parts:
@@ -93,14 +108,14 @@ def within_limit(parts: Iterable[Part]) -> list[Part]:
 
 
 def assemble(revision: int, parts: Sequence[Part]) -> ConfigDocument:
-    """Return the document of some parts, with the children last and sorted by name."""
+    """Join parts into one document, with the child resources last and sorted by name."""
     if revision < 1:
         raise invalid_document("revision", f"must be at least 1, not {revision}")
     secrets: dict[str, dict[str, Secret]] = {}
     for part in parts:
         for name, values in part.secrets.items():
             secrets.setdefault(name, {}).update(values)
-    manifests = sorted((each for part in parts for each in part.manifests), key=_position)
+    manifests = sorted((manifest for part in parts for manifest in part.manifests), key=_position)
     return ConfigDocument(revision, tuple(manifests), secrets)
 
 
@@ -111,12 +126,15 @@ def _position(manifest: dict[str, Any]) -> tuple[bool, str, str]:
 
 
 def encode_index(parts: Iterable[Part]) -> bytes:
-    """List the pieces of each part on one line."""
+    """Encode the index of a split configuration: one line per part, with the names of that part's pieces."""
     return "".join(" ".join(part.pieces) + "\n" for part in parts).encode()
 
 
 def read_parts(index: bytes, find: Callable[[str], bytes | None]) -> list[Part]:
-    """Return the parts of an index. `find` returns a piece by name. Raises `InvalidArgumentError`."""
+    """Load a large configuration that is stored in parts. `index` lists the data chunks of each part.
+
+    `find` returns a stored chunk by its name. Raises `InvalidArgumentError`.
+    """
 
     def piece(name: str) -> bytes:
         data = find(name) if name.isalnum() else None
@@ -131,13 +149,20 @@ def read_parts(index: bytes, find: Callable[[str], bytes | None]) -> list[Part]:
 
 
 class ReceivedParts:
-    """The parts of the last document that a service has received, which the next sender can omit."""
+    """Remembers the parts of the last split configuration that a service received.
+
+    The next sender can then omit the parts that are unchanged.
+    """
 
     def __init__(self) -> None:
         self.by_name: dict[str, Part] = {}
 
     def complete(self, revision: int, sent: Iterable[tuple[str, bytes]]) -> ConfigDocument:
-        """Return the document of parts that are given as a name and an encoding, which is empty for a known one."""
+        """Assemble a configuration document from the parts that a sender has split it into.
+
+        `sent` has the name and data of each part. The sender leaves the data empty for an unchanged part, and that part
+        is then taken from the previous document.
+        """
         known = self.by_name
 
         def part(name: str, data: bytes) -> Part:
@@ -147,5 +172,5 @@ class ReceivedParts:
 
         parts = within_limit(part(name, data) for name, data in sent)
         document = assemble(revision, parts)
-        self.by_name = {each.name: each for each in parts}
+        self.by_name = {known_part.name: known_part for known_part in parts}
         return document

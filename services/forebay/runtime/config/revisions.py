@@ -19,7 +19,7 @@ class ResourceResult(NamedTuple):
     violations: tuple[FieldViolation, ...] = ()
     """The reasons that the resource was not applied; empty if it was."""
     warnings: tuple[str, ...] = ()
-    """Problems that did not prevent it, such as fields that this version does not know."""
+    """Problems that did not keep the resource from being applied, such as fields that this release does not know."""
 
     @property
     def identity(self) -> tuple[str, str, str]:
@@ -36,23 +36,29 @@ class ResourceResult(NamedTuple):
 
     @property
     def applied(self) -> bool:
-        """Whether this generation is in effect. If not, the last valid one stays in effect."""
+        """Whether this version of the resource is in effect. If not, its last valid version stays in effect."""
         return not self.violations
 
 
 class Revisions:
-    """The applied revision and its results."""
+    """Tracks which configuration revision a service has applied, and the result for each of its resources."""
 
     def __init__(self) -> None:
         self.current = 0
-        """0 until a configuration is applied."""
+        """The applied revision, or 0 until a configuration is applied."""
         self.results: tuple[ResourceResult, ...] = ()
         self.token = ""
-        """Identifies `results`, also across restarts."""
+        """Random ID of the current `results`.
+
+        It changes with each applied configuration, and differs after a restart.
+        """
         self._previous: tuple[str, tuple[ResourceResult, ...]] = ("", ())
 
     def is_newer(self, revision: int) -> bool:
-        """Return whether a revision should be applied. Older ones come from a delayed sender."""
+        """Return whether a configuration revision is higher than the applied one, and should therefore be applied.
+
+        Lower revisions come from a delayed sender.
+        """
         return revision > self.current
 
     def applied(self, revision: int, results: Sequence[ResourceResult]) -> None:
@@ -63,19 +69,26 @@ class Revisions:
         self.token = token_hex(8)
 
     def changes_since(self, token: str) -> tuple[list[ResourceResult], list[ResourceResult]] | None:
-        """Return the new and the outdated results; None unless the token is the present or the previous one."""
+        """Return how the per-resource results of applying the configuration have changed, as (added, removed).
+
+        `token` identifies the earlier set of results to compare with. Only the current and the previous set are kept,
+        so any other token gives None.
+        """
         if not token or token not in (self.token, self._previous[0]):
             return None
         if token == self.token:
             return [], []
         before = set(self._previous[1])
-        return [each for each in self.results if each not in before], list(before.difference(self.results))
+        return [result for result in self.results if result not in before], list(before.difference(self.results))
 
 
 def with_violations(
     results: Iterable[ResourceResult], kind: str, namespace: str, violations: Mapping[str, FieldViolation]
 ) -> list[ResourceResult]:
-    """Add violations, given by name, to the results of one kind and namespace."""
+    """Return the results of applying a configuration, with an added validation error for some resources.
+
+    `violations` maps resource names to errors. It applies to the resources of the given `kind` and `namespace`.
+    """
     if not violations:
         return list(results)
     found = {(kind, namespace, name): violation for name, violation in violations.items()}

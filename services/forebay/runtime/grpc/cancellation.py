@@ -11,12 +11,12 @@ from forebay.util.cancellation import cancellation
 
 
 def failed(problem: str, code: grpc.StatusCode = grpc.StatusCode.UNAVAILABLE) -> AioRpcError:
-    """Create an RPC error for a call that ended unexpectedly without one."""
+    """Create an `AioRpcError` for a call that ended unexpectedly although gRPC reported no error."""
     return AioRpcError(code, Metadata(), Metadata(), problem)
 
 
 def cancel_requests() -> int:
-    """Return how often the current task has been asked to cancel."""
+    """Return the number of pending cancellation requests for the current asyncio task, or 0 outside a task."""
     task = asyncio.current_task()
     return 0 if task is None else task.cancelling()
 
@@ -28,10 +28,15 @@ def is_cancelled() -> bool:
 
 @contextmanager
 def cancellable(earlier_requests: int = 0) -> Iterator[None]:
-    """Raise `CancelledError` if the task is cancelled at the moment that its call fails.
+    """Make sure that cancelling the current task during a gRPC call in the block raises `CancelledError`.
 
-    gRPC reports only the failure in that case, so a retry loop would otherwise never end. It also replaces the
-    cancellation of a unary call with one that anyio does not recognize. The first `earlier_requests` do not count.
+    If the call fails just as the task is cancelled, gRPC raises only the call's error. A retry loop would then miss the
+    cancellation and never end.
+
+    For a cancelled unary call, gRPC raises a `CancelledError` of its own, which anyio does not recognize. This is
+    corrected too.
+
+    `earlier_requests` is the number of times that the task was asked to cancel before the block. Those are ignored.
     """
     try:
         yield

@@ -37,7 +37,10 @@ class ChannelSettings:
     keepalive: float = 30.0
     """Seconds of silence during a call before a keepalive ping. Values below 20 count as 20."""
     retire: float = 30.0
-    """Seconds that calls are given to finish after `renew`. New certificates end no call."""
+    """Seconds that running calls get to finish on the old connection after `ClientChannel.renew` reconnects.
+
+    The limit does not apply when the connection is replaced because the certificates have changed.
+    """
     server_name: str = ""
     """Name to verify in the server's certificate. Defaults to the target's host; set it for an IP target."""
     max_backoff: float = 120.0
@@ -78,9 +81,16 @@ class ClientChannel:
     """
 
     _in_use: ClassVar["WeakSet[grpc.aio.Channel]"] = WeakSet()
-    """While one exists, even closed, gRPC relies on a poller thread. A forked process lacks it, so its calls hang."""
+    """The gRPC channels that this process has created, which are tracked to detect an unsafe fork.
+
+    As long as any channel object exists, even a closed one, gRPC relies on a background poller thread. A forked child
+    process does not inherit that thread, so its calls would hang.
+    """
     _in_use_by = 0
-    """The ID of their process."""
+    """The ID of the process that first used a gRPC channel, or 0.
+
+    It is used to detect calls from a forked child process.
+    """
 
     @renamed(folder="directory")
     def __init__(
@@ -93,16 +103,20 @@ class ClientChannel:
         *,
         secure: bool = False,
     ) -> None:
-        """`target` is a gRPC target such as `dns:///host:port`. `metadata` is added to every call.
+        """Create a channel to a gRPC `target`, such as `dns:///host:port`. `metadata` is added to every call.
 
-        Without certificates (`directory`), TLS is off, unless `secure` makes the channel trust the machine's CAs.
+        If a certificate `directory` is given, the channel uses TLS with those certificates. Otherwise it uses
+        plaintext, unless `secure` is true, which selects TLS with the CAs that the machine trusts.
         """
         self.target = target
         self.secure = secure or directory is not None
         self.uses_machine_cas = secure and directory is None
         self.has_login = AUTHORIZATION in dict(metadata)
         self.problem = ""
-        """Why calls currently make no progress, as far as the channel's users know."""
+        """A description of the latest failure that keeps calls on this channel from succeeding, or an empty string.
+
+        The channel does not set this itself. The client code that makes the calls does.
+        """
         self.has_worked = False
         """Whether the service has answered a call, which shows that the address is right."""
         self._directory = directory
@@ -111,7 +125,7 @@ class ClientChannel:
         self.server_name = self._settings.server_name
         """The name to verify in the server's certificate, if it is not the target's host."""
         self.socket_tls = SocketTls(directory, server=False) if directory else None
-        """The same certificates, for plain sockets to the same service."""
+        """TLS settings for opening non-gRPC sockets with this channel's certificates, or None if it has none."""
         self._interceptors = list(interceptors)
         self._metadata = metadata
         self._retiring: dict[asyncio.Task[None], grpc.aio.Channel] = {}
@@ -120,10 +134,16 @@ class ClientChannel:
         self._loop: asyncio.AbstractEventLoop | None = None
         self._closed = False
         self._is_diverted = False
-        """Whether `_channel` leads to another target."""
+        """Whether the current connection leads to an address other than this channel's target.
+
+        That can happen after `adopt` has taken over another channel's connection.
+        """
 
     def get(self) -> grpc.aio.Channel:
-        """Return the channel for the next call. Raises `ClientError` if it cannot work here, or is closed."""
+        """Return the gRPC channel to use for the next call, creating or replacing it if necessary.
+
+        Raises `ClientError` if this channel is closed, or if gRPC cannot work in this process.
+        """
         if self._closed:
             raise ClosedError(f"the client of {self.target.removeprefix('dns:///')} is closed: create another")
         # Not the running loop: a program may create its stubs before it runs the loop that it has set.
@@ -149,26 +169,33 @@ class ClientChannel:
         return self._channel
 
     def renew(self) -> None:
-        """Make the next call resolve the target again and reconnect. Calls in progress get `retire` seconds to finish.
+        """Make the next call resolve the target's address again and open a new connection.
 
-        Requires a running event loop.
+        Calls in progress get `ChannelSettings.retire` seconds to finish. This requires a running event loop.
         """
         self._retire(lambda channel: channel.close(self._settings.retire))
 
     def duplicate(self) -> "ClientChannel":
-        """Return an equal channel with connections of its own."""
+        """Return a new channel with the same target and settings, which opens its own connections."""
         return ClientChannel(
             self.target, self._directory, self._settings, self._interceptors, self._metadata, secure=self.secure
         )
 
     def adopt(self, other: "ClientChannel") -> None:
-        """Like `renew`, and take over another channel's connection. One to another target is used until it breaks."""
+        """Replace this channel's gRPC connection with the connection of `other`, which gives it up.
+
+        If `other` has a different target address, the connection is used only until it breaks. This channel then
+        connects to its own target again.
+        """
         self.renew()
         self._channel, other._channel = other._channel, None
         self._is_diverted = other.target != self.target
 
     def _move_to(self, loop: asyncio.AbstractEventLoop) -> None:
-        """Bind to a loop. A module-level client outlives each loop of `asyncio.run`, and each loop of a test run."""
+        """Switch the channel to another event loop, closing the previous loop's connection.
+
+        This is needed because a module-level client outlives the loop of each `asyncio.run` or test.
+        """
         check_native_threads()
         if self._in_use:
             check_not_forked(self._in_use_by)
@@ -190,7 +217,10 @@ class ClientChannel:
             task.add_done_callback(retiring.pop)
 
     async def _close_when_idle(self, channel: grpc.aio.Channel) -> None:
-        """Let the calls run for as long as they like. gRPC reports IDLE `idle_timeout` after the last has ended."""
+        """Close a replaced gRPC channel once its running calls have ended, however long they take.
+
+        This waits for the channel state IDLE, which gRPC reports `idle_timeout` seconds after the last call has ended.
+        """
         await asyncio.sleep(self._settings.retire)
         while channel.get_state() is not grpc.ChannelConnectivity.IDLE:  # noqa: ASYNC110 gRPC has no event for it
             await asyncio.sleep(self._settings.retire)
@@ -200,7 +230,7 @@ class ClientChannel:
         options = [*self._settings.options(), *grpc_proxy_options(self.target)]
         if self.target.removeprefix("dns:///").lower().startswith("localhost:"):
             # Both of its addresses lead to the same server, so there is nothing to balance.
-            options = [each for each in options if each[0] != "grpc.service_config"]
+            options = [option for option in options if option[0] != "grpc.service_config"]
         if not self.secure:
             return grpc.aio.insecure_channel(self.target, options, interceptors=self._interceptors)
         credentials = channel_credentials(self._certificates) if self._certificates else machine_credentials()

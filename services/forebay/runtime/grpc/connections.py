@@ -1,4 +1,4 @@
-"""Limits and closes the TCP connections of a gRPC server, for which its Python API offers nothing."""
+"""Limits and closes the TCP connections of a gRPC server. gRPC's Python API has no way to do either."""
 
 import os
 import resource
@@ -12,9 +12,12 @@ from forebay.util.os_features import open_descriptors
 
 MAX_OPEN_FILES = 1 << 20
 MACOS_OPEN_FILES = 10_240
-"""What macOS always allows, although it reports no hard limit."""
+"""The open-file limit to request if a higher one is refused.
+
+macOS reports no hard limit, yet it can refuse high values. It always allows this one.
+"""
 RESERVED_FILES = 512
-"""Descriptors that connections may not use, so that a service can always open its files."""
+"""Number of file descriptors that connections may not use, so that a service can always open its files."""
 CONNECTION_BYTES, TLS_CONNECTION_BYTES = 16 << 10, 66 << 10
 """Memory of an idle connection in gRPC."""
 
@@ -35,15 +38,20 @@ def connection_limit() -> int:
 
 
 def descriptor_limit() -> int:
-    """Return the number of open files at which listeners refuse connections. Half of the reserve is then left."""
+    """Return how many files the process may have open before its listeners must refuse new connections.
+
+    The number is below the system's limit by up to half of `RESERVED_FILES`, so that the service can still open its own
+    files.
+    """
     files = resource.getrlimit(resource.RLIMIT_NOFILE)[0]
     return max(files - RESERVED_FILES // 2, files * 3 // 4)
 
 
 def close_connections(port: int, peers: Collection[str]) -> None:
-    """Shut down the connections to a local port from these peers, given as gRPC names them: `ipv4:10.0.0.1:4711`.
+    """Shut down the connections from the given `peers` to the local `port`.
 
-    Blocks for a time that grows with the number of open files.
+    Peers are written in gRPC's notation, such as `ipv4:10.0.0.1:4711`. This blocks for a time that grows with the
+    number of open files.
     """
     wanted = {unquote(peer).partition(":")[2] for peer in peers}
 
@@ -58,7 +66,10 @@ def close_connections(port: int, peers: Collection[str]) -> None:
 
 
 def disconnect_sockets(is_wanted: Callable[[socket.socket], bool] = lambda _: True) -> None:
-    """Shut down sockets of this process, whoever owns them: by default, all."""
+    """Shut down each open socket of this process for which `is_wanted` returns True, by default all of them.
+
+    This includes sockets that belong to a library such as gRPC.
+    """
     descriptors: list[int] = []
     with suppress(OSError):  # without a free descriptor; the next attempt may have one
         descriptors = open_descriptors()

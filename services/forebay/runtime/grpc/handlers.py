@@ -1,4 +1,4 @@
-"""Wraps unary and streaming gRPC handlers in a context manager."""
+"""Wraps unary and streaming gRPC handlers, so that each of their calls runs inside a context manager."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -22,21 +22,26 @@ if TYPE_CHECKING:
 Context: TypeAlias = ServicerContext[Any, Any]
 Handler: TypeAlias = "grpc.RpcMethodHandler[Any, Any]"
 Around: TypeAlias = Callable[[Context], AbstractAsyncContextManager["OpenCall"]]
-"""Returns the context manager for one call."""
+"""Type of a function that takes a gRPC call's context, and returns a context manager to run the handler in."""
 Behavior: TypeAlias = Callable[[Any, Context], Any]
 Receive: TypeAlias = Callable[[Context], Awaitable[Any]]
-"""Returns the first argument of a behavior."""
+"""Type of a function that reads the input of a gRPC call, to be passed to its handler.
+
+The result is a single request, or an iterator of requests if the client streams them.
+"""
 
 LOCAL = "forebay-local"
-"""Metadata key of a call that the pod which receives it must answer itself, and not forward."""
+"""gRPC metadata key that tells the receiving pod to answer the call itself instead of forwarding it."""
 
 
 def wrap_handler(handler: Handler, around: Around) -> Handler:
-    """Return a handler that runs each call inside `around(context)`.
+    """Return a gRPC handler that runs each call of `handler` inside the context manager `around(context)`.
 
-    Stream responses are written here instead of being yielded, so that the context manager always exits in the call's
-    own task, even if that task is cancelled during a write. A single request is read here too, because gRPC would
-    receive all of it before the caller could be refused.
+    The wrapper writes streamed responses itself instead of yielding them to gRPC. The context manager therefore always
+    exits in the call's own task, even if that task is cancelled during a write.
+
+    The wrapper also reads a unary request itself, inside the context manager. Otherwise gRPC would receive the whole
+    request before the call could be refused.
     """
     behavior = getattr(handler, shape_of(handler))
     receive = _all_requests if handler.request_streaming else _single_request
@@ -47,7 +52,10 @@ def wrap_handler(handler: Handler, around: Around) -> Handler:
 
 
 class Requests(AsyncIterator[Any]):
-    """The requests of a stream. gRPC's own iterator keeps each request in memory until the next one arrives."""
+    """An async iterator over the requests of a gRPC stream.
+
+    It replaces gRPC's own iterator, which keeps each request in memory until the next one arrives.
+    """
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -59,10 +67,11 @@ class Requests(AsyncIterator[Any]):
 
 
 class _ResponseWriter:
-    """Writes the responses of a call. Its first write cannot be interrupted.
+    """Writes the responses of a gRPC call, and shields the first write from cancellation.
 
-    gRPC notes that it has sent the headers only when that write returns. After an interruption it would send them
-    again with the status, which fails and leaves the client waiting.
+    The first write also sends the call's headers, but gRPC records that only when the write returns. If the write were
+    cancelled, gRPC would try to send the headers again with the final status. That fails, and leaves the client
+    waiting.
     """
 
     def __init__(self, context: Context) -> None:
@@ -70,7 +79,10 @@ class _ResponseWriter:
         self._has_begun = False
         self.headers: Metadata = ()
         self.first_write: asyncio.Future[None] | None = None
-        """The first write, while it lasts. An idle stream must not keep its task in memory."""
+        """The task that writes the call's first response, or None while that write is not running.
+
+        It is dropped afterward, so that an idle stream does not keep it in memory.
+        """
 
     def write(self, response: Any) -> Awaitable[None]:
         if self._has_begun:
@@ -91,7 +103,7 @@ class _ResponseWriter:
 
 
 class StreamContext:
-    """The context of a call with a response stream."""
+    """Wraps the gRPC context of a call that streams its responses, and adds support for heartbeat responses."""
 
     def __init__(self, context: Context) -> None:
         self._context = context
@@ -106,25 +118,39 @@ class StreamContext:
         return self.responses.write(response)
 
     def set_headers(self, headers: Metadata) -> None:
-        """Send these headers with the first response. Clients take their arrival to mean that the stream works."""
+        """Set the gRPC headers (initial metadata) to send with the stream's first response.
+
+        A client treats the stream as working once it has received the headers.
+        """
         self._writer.headers = headers
 
     async def aclose(self) -> None:
-        """Wait until the status can be sent."""
+        """Prepare the stream for sending its final gRPC status.
+
+        This stops the heartbeats. If the first response is still being written, it also waits for that write to finish.
+        """
         self.responses.abort()
         if self._writer.first_write:
-            with suppress(Exception):  # the writer has received it, unless it was interrupted
+            with suppress(Exception):  # The writer has already received this error, unless it was interrupted.
                 await self._writer.first_write
 
 
 def send_heartbeats(context: Context, heartbeat: Callable[[], object]) -> None:
-    """Send the response that `heartbeat` returns, if any, whenever a call has been silent for long."""
+    """Start sending heartbeat responses whenever this call's response stream is idle.
+
+    `heartbeat` returns the response to send, or None to skip one. Nothing is sent if the client has turned heartbeats
+    off.
+    """
     if isinstance(context, StreamContext) and accepts_empty_responses(context):
         context.responses.start(heartbeat)
 
 
 def accepts_empty_responses(context: Context) -> bool:
-    """Return False for a call that has turned heartbeats off, because it may take the first item of each response."""
+    """Return whether the client of a stream accepts empty responses as heartbeats.
+
+    A client can turn heartbeats off in its call metadata. It has to if, for example, its code assumes that every
+    response has at least one item.
+    """
     return dict(context.invocation_metadata() or ()).get(HEARTBEATS) != "off"
 
 

@@ -14,7 +14,10 @@ WatchContext: TypeAlias = ServicerContext[health_pb2.HealthCheckRequest, health_
 
 
 class Health(health.aio.HealthServicer):
-    """Reports NOT_SERVING before `serve`, and permanently after `enter_graceful_shutdown`."""
+    """The standard gRPC health service.
+
+    It reports NOT_SERVING until `serve` is called, and again from the call of `enter_graceful_shutdown` onward.
+    """
 
     def __init__(self) -> None:
         super().__init__()
@@ -38,7 +41,7 @@ class Health(health.aio.HealthServicer):
             watch.cancel()
 
     async def Watch(self, request: health_pb2.HealthCheckRequest, context: WatchContext) -> None:  # noqa: N802
-        """Stream status changes until the server shuts down."""
+        """Implement the health `Watch` call: stream the serving status to the client until the server shuts down."""
         watch = asyncio.get_running_loop().create_task(super().Watch(request, context))
         self._watches.add(watch)
         try:

@@ -1,12 +1,16 @@
-"""Keeps idle gRPC streams open through proxies, which count only messages as traffic, and not HTTP/2 pings.
+"""Sends heartbeat messages on idle gRPC streams, so that proxies do not close them.
 
-What a service may send depends on how programs read the stream:
+HTTP/2 pings are not enough, because proxies count only messages as traffic. A heartbeat must not confuse the client, so
+the rules depend on the kind of stream:
 
-- Deliveries and events come at any time, so their streams have heartbeats, unless the call turns them off.
-- A publisher may take each response for the answer to its last request. A heartbeat would shift its outcomes, so it
-  has to ask, with an empty request after the first.
-- Where an empty request is also an ordinary batch, it is weak evidence. Its answer keeps an idle stream open, so such a
-  stream has heartbeats only while the service holds back an answer.
+- A stream of deliveries or events has heartbeats unless the client turns them off, because its client expects a
+  response at any time.
+- A publishing stream has heartbeats only if the client asks for them, by sending an empty request after its first
+  request. Other publishers may take each response as the answer to their last request, and would mistake a heartbeat
+  for an answer.
+- On some publishing streams, an empty request is also a valid empty batch, so the client may not have meant to ask.
+  There, the service sends heartbeats only while it is delaying an answer. At other times, its answers to the empty
+  requests keep the stream open.
 """
 
 import asyncio
@@ -18,16 +22,20 @@ from typing import Any, Self
 import grpc
 
 HEARTBEATS = "forebay-heartbeats"
-"""Metadata key whose value `off` stops the heartbeats of a stream."""
+"""gRPC metadata key with which a client turns off the heartbeat responses of a stream, by sending `off`."""
 HEARTBEAT_SECONDS = 25.0
-"""Silence after which a heartbeat is sent. It is half of the timeout in Debian's HAProxy, and nginx allows 60 s."""
+"""Seconds for which a stream may be idle before a heartbeat is sent.
+
+This is well within the idle timeouts of common proxies: 50 seconds in Debian's HAProxy, and 60 in nginx.
+"""
 
 
 class HeartbeatWriter:
-    """The writer of one direction of a stream, on a client or a server. It fills each silence with a heartbeat.
+    """Writes messages to a gRPC stream, and sends a heartbeat whenever nothing was written for a while.
 
-    A heartbeat is an ordinary message without any news. All other messages have to pass through `write` too, because
-    gRPC allows only one write at a time. Leaving the context ends the heartbeats.
+    Both clients and servers use it. A heartbeat is an ordinary message that carries no new information. All other
+    messages must be sent through `write` too, because gRPC allows only one write at a time. Use the object with `async
+    with`; the heartbeats stop at the end of the block.
     """
 
     def __init__(self, write: Callable[[Any], Awaitable[None]]) -> None:
@@ -37,7 +45,7 @@ class HeartbeatWriter:
         self._is_writing = False
         self._timer: asyncio.TimerHandle | None = None
         self._sending: asyncio.Task[None] | None = None
-        """The write of a heartbeat, while it lasts."""
+        """The task that is currently writing a heartbeat, or None."""
 
     async def __aenter__(self) -> Self:
         return self
@@ -53,21 +61,22 @@ class HeartbeatWriter:
             self.abort()
 
     def start(self, heartbeat: Callable[[], object]) -> None:
-        """Begin to send heartbeats.
+        """Start sending heartbeats whenever the stream is idle.
 
-        `heartbeat` returns the next one, which is written before any later message, or None to leave it out.
+        `heartbeat` is called each time that one is due. It returns the message to send, or None to skip this heartbeat.
+        The returned message is written before any later message of the stream.
         """
         self._stop_timer()
         self._timer = self._loop.call_later(self._interval(), self._check, heartbeat)
 
     def abort(self) -> None:
-        """End the heartbeats of a stream that is ending, without waiting for one that is being written."""
+        """Stop sending heartbeats, and cancel any that is being written. Use this when the stream is ending."""
         self._stop_timer()
         if self._sending:
             self._sending.cancel()
 
     async def write(self, message: object) -> None:
-        """Write a message."""
+        """Write an ordinary message to the stream, after waiting for any heartbeat that is being written."""
         self._is_writing = True
         try:
             if self._sending:

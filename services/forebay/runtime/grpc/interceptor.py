@@ -58,7 +58,7 @@ log = structlog.stdlib.get_logger(__name__)
 @renamed(longest="maximum")
 @dataclass(frozen=True)
 class DeadlineSettings:
-    """Server-side deadlines for calls with a single response. Streams last as long as their connection."""
+    """Server-side deadlines for calls with a single response. The server sets none for a response stream."""
 
     default: float = 30.0
     """Seconds allowed if the client sets no deadline."""
@@ -70,29 +70,36 @@ class DeadlineSettings:
 
 
 class Logins:
-    """A service's own users. By default, it has none."""
+    """Hooks through which a service authenticates its own users and counts their calls against their limits.
+
+    This base class is for a service without users: it recognizes no login, and counts nothing.
+    """
 
     def identify(self, call: OpenCall) -> bool:
-        """Return whether a password allows a call, instead of the access rules. Raises `ServiceError` to refuse it.
+        """Check a call's password login. Return True if it allows the call, or False to let the access rules decide.
 
-        It is asked again whenever the call's access may have changed.
+        Raises `ServiceError` to refuse the call. This is called again for a running call whenever its permissions may
+        have changed.
         """
         return False
 
     def enter(self, call: OpenCall, *, streaming: bool) -> None:
-        """Count an authorized call until `leave`, and set its tenant. Raises `ServiceError` at a limit."""
+        """Count an authorized call against its user's limits until `leave` is called.
+
+        This also sets the call's tenant, such as the user's virtual host. Raises `ServiceError` if a limit is reached.
+        """
 
     def leave(self, call: OpenCall) -> None:
-        """Note the end of any call, whether or not it has entered."""
+        """Stop counting a call that has ended. This is also called for calls that `enter` has not counted."""
 
 
 @dataclass
 class CallGuard:
-    """The checks and instrumentation that surround every call."""
+    """Applies authorization, concurrency limits, deadlines, metrics and tracing to every gRPC call of a server."""
 
     calls: OpenCalls
     admit: Callable[[], None]
-    """Raises if the service does not accept calls yet. Skipped for health checks."""
+    """A function that raises an error if the service is not accepting calls yet. It is skipped for health checks."""
     authorizer: Authorizer
     deadlines: DeadlineSettings
     metrics: RpcMetrics
@@ -103,15 +110,20 @@ class CallGuard:
     overload: Overload | None = None
 
     def count_accepted(self) -> None:
-        """Count a call of any method, and report an overload."""
+        """Count a call that the gRPC server has accepted, for detecting overload.
+
+        If an overload has just been detected, it is recorded as a refusal with the reason `TOO_MANY_CALLS`.
+        """
         if self.overload and (problem := self.overload.count_accepted()):
             self.refusals.record("TOO_MANY_CALLS", problem, "")
 
     @asynccontextmanager
     async def around(self, method: str, streaming: bool, context: Context) -> AsyncIterator[OpenCall]:
-        """Surround one call of `package.Service/Method`, and convert its exceptions to a gRPC status.
+        """Return the context manager in which the handler of one call of `package.Service/Method` runs.
 
-        Each call needs a task of its own. The steps are not context managers, which would cost more than a small call.
+        It authorizes, limits and measures the call, and converts exceptions to a gRPC status. Each call must run in its
+        own asyncio task. The steps are written inline, because a context manager for each would cost more than a small
+        call does.
         """
         call = _describe(method, context, self.authorizer.proxy)
         request_id = _request_id(call.metadata)
@@ -162,7 +174,7 @@ class CallGuard:
             self.calls.untrack(call)
 
     def current_call(self) -> OpenCall:
-        """Return the call that the current task serves."""
+        """Return the `OpenCall` record of the gRPC call that the current asyncio task is handling."""
         return _call.get()
 
     def authorize(self, call: OpenCall) -> None:
@@ -173,7 +185,10 @@ class CallGuard:
             self.authorizer.check(call.caller, call.method)
 
     def _accept(self, call: OpenCall, streaming: bool) -> None:
-        """Authorize a call and count it against its limit until `_release`, or record its refusal."""
+        """Authorize an incoming gRPC call, and count it against the limit on concurrent calls.
+
+        The call stays counted until `_release`. If it is refused, count the refusal and raise `ServiceError`.
+        """
         if not call.method.startswith(HEALTH):
             self.admit()
         try:
@@ -202,9 +217,10 @@ class CallGuard:
 
 
 async def _abort(context: Context, error: Exception, request_id: str) -> None:
-    """End a call with an error, which raises `AbortError`.
+    """End a gRPC call with the status for `error`. gRPC then normally raises `AbortError`.
 
-    It returns if there is no recipient, because the connection has closed, perhaps during the handler's own abort.
+    If the connection has already closed, the status cannot be sent, and this function just returns. The connection may
+    also have closed while the handler itself was aborting the call.
     """
     with suppress(grpc.aio.InternalError, grpc.aio.UsageError):
         await context.abort_with_status(as_status(to_service_error(error), request_id))
@@ -243,7 +259,7 @@ def to_service_error(error: Exception) -> ServiceError:
 
 @dataclass(frozen=True)
 class RpcStatus(grpc.Status):
-    """A status in the form that `abort_with_status` takes."""
+    """A gRPC status code with its message and trailing metadata, to pass to a context's `abort_with_status`."""
 
     code: grpc.StatusCode
     details: str
@@ -265,7 +281,7 @@ def _request_id(metadata: Mapping[str, str | bytes]) -> str:
 
 
 def caller_of(context: Context) -> Caller:
-    """Identify the caller, by its certificate if it has one."""
+    """Return the identity of a gRPC call's client: the names in its certificate, if any, and how it is connected."""
     return _caller(context.auth_context(), context.peer())
 
 
@@ -278,7 +294,11 @@ def _caller(auth: AuthContext, peer: str) -> Caller:
 
 @lru_cache(CACHED)
 def _named_caller(names: tuple[bytes, ...], secure: bool, loopback: bool, unix: bool) -> Caller:
-    """Cached by name and not by address, which the next connection may reuse with another certificate."""
+    """Create a `Caller` from the names in a certificate and the properties of the connection.
+
+    Results are cached by these arguments and not by the client's address, because a later connection may use the same
+    address with another certificate.
+    """
     # A certificate without a common name is reported to have an empty one.
     return Caller(tuple(name.decode(errors="replace") for name in names if name), secure, loopback, unix)
 
@@ -310,7 +330,10 @@ def current_tenant() -> str:
 
 
 def forwarded_caller() -> list[tuple[str, str]]:
-    """Return the metadata that passes the identity of the current call on to another pod."""
+    """Return the gRPC metadata that tells another pod who made the current call, for forwarding that call.
+
+    It is empty unless the caller uses TLS.
+    """
     call = _call.get(None)
     if call is None or not call.caller.secure:
         return []
@@ -334,23 +357,33 @@ def _describe(method: str, context: Context, proxy: str) -> OpenCall:
 
 
 class Interceptor(grpc.aio.ServerInterceptor):
-    """Wraps every handler of a server in a `CallGuard`."""
+    """The gRPC server interceptor that runs each call through the checks and instrumentation of a `CallGuard`."""
 
     def __init__(self, guard: CallGuard, route: Route | None = None) -> None:
-        """`route` may replace the handler of a call."""
+        """Create the gRPC server interceptor.
+
+        `guard` authorizes and limits the calls. The optional function `route` can replace the handler of a call.
+        """
         self._guard = guard
         self._route = route
         self.wrong_service: Callable[[str], Handler | None] = lambda _: None
-        """Returns the handler that refuses a method of another kind of service."""
+        """A function that finds the handler for a method which this server does not have.
+
+        If the method belongs to another kind of Forebay service, it returns a handler that refuses the call and says
+        so. Otherwise it returns None.
+        """
         self._guarded: dict[str, tuple[Handler, Handler]] = {}
-        """The latest handler of each method, and its wrapper."""
+        """A cache of each gRPC method's most recent handler, with that handler wrapped in the `CallGuard`."""
 
     async def intercept_service(
         self,
         continuation: Callable[[grpc.HandlerCallDetails], Awaitable["Handler | None"]],
         handler_call_details: grpc.HandlerCallDetails,
     ) -> "Handler | None":
-        """Return the guarded handler, or None for an unknown method, which gRPC rejects itself."""
+        """Return the guarded handler of a method.
+
+        For an unknown method, return the result of `wrong_service`. If that is None, gRPC rejects the call itself.
+        """
         self._guard.count_accepted()
         handler = await continuation(handler_call_details)
         if handler is None:

@@ -3,13 +3,16 @@
 MESSAGE_LIMIT = 16 * 1024 * 1024
 """Default maximum bytes of a request or response."""
 LARGE_MESSAGE_LIMIT = 65 * 1024 * 1024
-"""Limit for services whose messages carry up to 64 MiB of user data plus an envelope."""
+"""Maximum bytes of a gRPC message for services that allow 64 MiB of user data. It adds 1 MiB for other fields."""
 UNLIMITED_GRACE = (2**31 - 1) / 1000
 """The `connection_age_grace` that gRPC treats as infinite."""
 ALLOWED_PING_SECONDS = 5
 """Clients that send keepalive pings more often than this are disconnected. Many are set to 10 seconds."""
 MIN_PING_SECONDS = 20
-"""The shortest keepalive interval of our own clients. Services before 0.7.0 allow no shorter one."""
+"""Minimum seconds between the keepalive pings of Forebay's clients.
+
+Services before release 0.7.0 do not allow more frequent pings.
+"""
 
 
 def keepalive_options(interval: float, timeout: float) -> list[tuple[str, int]]:

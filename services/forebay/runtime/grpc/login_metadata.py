@@ -8,21 +8,31 @@ from forebay.runtime.errors import ArgumentError, UnauthenticatedError
 
 AUTHORIZATION = "authorization"
 VIRTUAL_HOST = "forebay-virtual-host"
-"""Its value is percent-encoded, because metadata is ASCII."""
+"""Metadata key that selects a virtual host. Its value is percent-encoded, because metadata is ASCII."""
 QUALIFIED_RESPONSES = "forebay-qualified-responses"
-"""With this key, the virtual host applies only to the names in requests."""
+"""gRPC metadata key that asks for names in responses to include their virtual host, as `HOST::NAME`.
+
+The call's virtual host then applies only to the names in its requests.
+"""
 
 Metadata = tuple[tuple[str, str], ...]
 
 
 class ImpliedHost(str):
-    """A virtual host that the program has not chosen itself. It therefore still expects `HOST::NAME` in responses."""
+    """The name of a virtual host that a client took from its connection Secret, and not from the program.
+
+    A program that did not choose a virtual host expects the names in responses to include the host, as `HOST::NAME`.
+    This type tells `login_metadata` to ask for that form.
+    """
 
     __slots__ = ()
 
 
 def login_metadata(username: str | None, password: str | None, virtual_host: str | None) -> Metadata:
-    """Return the metadata for a client's options. Raises `TypeError` or `ArgumentError`, which show no value."""
+    """Return the gRPC metadata with which a client logs in and selects a virtual host.
+
+    Raises `TypeError` or `ArgumentError` for an invalid argument, without quoting its value.
+    """
     for name, value in ("username", username), ("password", password), ("virtual_host", virtual_host):
         if value is not None and not isinstance(value, str):
             raise TypeError(f"{name} has the type {type(value).__name__}: use a str")
@@ -45,9 +55,10 @@ def login_metadata(username: str | None, password: str | None, virtual_host: str
 
 
 def read_credentials(metadata: Mapping[str, str | bytes]) -> tuple[str, bytes] | None:
-    """Return the name and password of a call. Other schemes than Basic are a proxy's business, and are ignored.
+    """Return the user name and password from a call's Basic `authorization` metadata, or None if it has none.
 
-    Raises `UnauthenticatedError` if they are malformed.
+    Other authorization schemes are ignored, because they are meant for a proxy. Raises `UnauthenticatedError` if the
+    Basic credentials are malformed.
     """
     if AUTHORIZATION not in metadata:
         return None

@@ -1,4 +1,7 @@
-"""A channel that adds the same metadata to every call. An interceptor would add a task and a queue to each."""
+"""A wrapper for a gRPC channel that adds the same metadata to every call.
+
+A client interceptor could do the same, but would cost an extra task and a queue for each call.
+"""
 
 from collections.abc import Callable, Iterable
 from functools import partial
@@ -12,7 +15,7 @@ SHAPES = ("unary_unary", "unary_stream", "stream_unary", "stream_stream")
 
 
 class MetadataChannel:
-    """Stands in for a `grpc.aio.Channel`."""
+    """Wraps a `grpc.aio.Channel`, and adds the same metadata to each of its calls."""
 
     def __init__(self, channel: grpc.aio.Channel, metadata: Metadata) -> None:
         self._channel = channel

@@ -15,10 +15,14 @@ CANCELLED = StatusCode.CANCELLED.name
 
 
 class MethodMetrics:
-    """The series of one method, whose labels are looked up only once."""
+    """The Prometheus metrics of one gRPC method. Their label values are looked up once, instead of for each call."""
 
     def __init__(self, calls: Callable[[str], Counter], seconds: Histogram, open_calls: Gauge) -> None:
-        """`calls` returns the counter for the name of a status code."""
+        """Create the metrics of one gRPC method.
+
+        `calls` returns the call counter for a status code's name. `seconds` records call durations, and `open_calls`
+        shows the calls in progress.
+        """
         self._calls = calls
         self._seconds = seconds
         self._open = 0
@@ -30,7 +34,7 @@ class MethodMetrics:
         return time.perf_counter()
 
     def end(self, began: float, code: str) -> None:
-        """Count a call as completed."""
+        """Record the duration and status code of a finished gRPC call. `began` is the time that `begin` returned."""
         self._open -= 1
         self._seconds.observe(time.perf_counter() - began)
         self._calls(code).inc()
@@ -51,7 +55,7 @@ class RpcMetrics:
         self._methods: dict[str, MethodMetrics] = {}
 
     def of(self, method: str) -> MethodMetrics:
-        """Return the series of one method."""
+        """Return the Prometheus metrics of one gRPC method, creating them on first use."""
         if method not in self._methods:
             calls = cache(partial(self._calls.labels, method))
             self._methods[method] = MethodMetrics(calls, self._seconds.labels(method), self._open.labels(method))

@@ -1,4 +1,4 @@
-"""The calls that a server has in progress, and the limits on their number."""
+"""Tracks the gRPC calls that a server has in progress, and limits their number."""
 
 import asyncio
 from collections import Counter
@@ -26,29 +26,50 @@ ADMINISTRATIVE = (
     "forebay.store.v1.StoreService/ListConnections",
     "forebay.store.v1.StoreService/Purge",
 )
-"""Services and methods whose calls have a limit of their own, as have those that the operator watches.
+"""The gRPC services and methods that are administrative, and so have their own limit on concurrent calls.
 
-A tenant's calls of them do not count as administrative, so that it cannot use that limit up."""
+The status methods that the operator polls share that limit. Calls from a tenant, such as a virtual host's user, count
+against the ordinary limits instead, so that a tenant cannot use up the administrative one.
+"""
 MAX_ADMINISTRATIVE_CALLS = 1000
 MIN_UNARY_CALLS = 200
-"""Unary calls may use the memory that streams leave, and always this many."""
+"""Number of concurrent unary calls below which a shortage of memory does not reduce their limit.
+
+The limit is higher if the open streams leave enough memory for more calls.
+"""
 UNARY_SHARE, PRESSURE_SHARE = 0.75, 0.5
-"""Fractions of a limit above which a tenant gets only an equal part: for unary calls, and near the memory limit."""
+"""Fill levels of a limit on concurrent calls above which the calls are shared equally between tenants.
+
+A tenant is a group of callers, such as a virtual host. `UNARY_SHARE` is the level for unary calls. `PRESSURE_SHARE` is
+the level while the process is near its memory limit.
+"""
 STREAM_CONNECTIONS = 0.8
-"""Fraction of the connections that may carry clients' streams. The rest remain for other calls."""
+"""Fraction of a server's connection limit that is available to clients with streaming calls.
+
+The remaining connections are reserved for other calls.
+"""
 MAX_REFUSED_CONNECTIONS = 50
-"""Clients whose streams were refused may stay connected until there are this many, or connections are short."""
+"""Maximum number of connections that may stay open after a stream on them was refused.
+
+A server with a low connection limit uses a smaller number.
+"""
 RETRY_SECONDS = 2.0
 
 
 class CallKind(StrEnum):
-    """Calls are counted separately by kind, so that no kind can lock out another."""
+    """The category of a gRPC call for concurrency limits.
+
+    Each is counted separately, so that none can lock out another.
+    """
 
     STREAM = "streams"
     UNARY = "unary calls"
     ADMINISTRATIVE = "administrative calls"
     WATCH = "health and reflection streams"
-    """Every client may open these, and some libraries do so for each connection."""
+    """Health watch and reflection streams.
+
+    They are counted separately because every client may open them, and some libraries do so for each connection.
+    """
 
 
 @dataclass(slots=True, eq=False)
@@ -64,38 +85,56 @@ class OpenCall:
     """Address of the client itself, which differs from `peer` if another pod has forwarded the call."""
     metadata: Mapping[str, str | bytes] = field(default_factory=dict, repr=False)
     login: object = None
-    """The user whose password it has sent, in the service's own terms."""
+    """The user who made the call, as identified by its password, or None if the call has no login.
+
+    Each service chooses the type of this object.
+    """
     tenant: str = ""
-    """The group of callers that pays for it. All callers without one form a group too."""
+    """The group of callers, such as a virtual host, whose limits apply to this call.
+
+    All calls with an empty tenant form one group.
+    """
     is_administrator: bool = False
-    """Whether it may make administrative calls although it has a tenant."""
+    """Whether the caller is an administrator, although it belongs to a tenant such as a virtual host.
+
+    If so, its calls of administrative methods count against the separate limit for those methods.
+    """
     has_connection_limit: bool = False
-    """Whether the connections of its user are limited."""
+    """Whether the user who made this call is limited to a maximum number of connections."""
     kind: CallKind | None = None
-    """The limit against which it counts, while it does."""
+    """The category whose concurrency limit this gRPC call counts against, such as unary calls.
+
+    It is None while the call is not counted.
+    """
     deadline: asyncio.Timeout | None = None
-    """The scope that interrupts a stream's handler; None once that has ended."""
+    """The timeout scope around a stream's handler, which `end` expires to interrupt it.
+
+    None once the handler has ended.
+    """
     error: ServiceError | None = None
-    """The reason given to `end`."""
+    """The error with which `end` has interrupted this call, or None."""
     sending: int = 0
     """Size of the serialized response that is being written; 0 if there is none."""
     sending_since: float = 0.0
 
     def end(self, error: ServiceError) -> None:
-        """Interrupt a stream's handler, and end the call with an error."""
+        """End this streaming call with `error`, by interrupting its handler."""
         if self.deadline and self.error is None:
             self.error = error
             self.deadline.reschedule(0)
 
 
 class OpenCalls:
-    """Admits and tracks calls. Stopping a gRPC server ends calls for the clients, but does not wait for the handlers.
+    """Tracks the gRPC calls that a server has in progress, and refuses calls that exceed its concurrency limits.
+
+    Tracking also lets a shutdown wait for the handlers that are still running. Stopping a gRPC server ends the calls
+    for the clients, but does not wait for their handlers.
 
     Args:
-        limit: Maximum number of streams, and separately of unary calls.
-        stream_limit: Returns a lower limit for streams, or None.
+        limit: Maximum number of streaming calls. Unary calls have a separate limit of the same size.
+        stream_limit: A function that returns a lower limit for streaming calls, or None if only `limit` applies.
         connections: Number of connections that the server accepts.
-        watched: Further administrative methods.
+        watched: The status methods that the operator polls. They count against the limit for administrative calls.
     """
 
     def __init__(
@@ -104,7 +143,10 @@ class OpenCalls:
         self.streams: set[OpenCall] = set()
         """Calls with a response stream, administrative ones included."""
         self.too_many_refused = asyncio.Event()
-        """Set when `take_refused_peers` should be called."""
+        """An event that is set when too many clients keep a connection open after their gRPC stream was refused.
+
+        The server should then get their addresses from `take_refused_peers` and close those connections.
+        """
         self._max_refused = min(MAX_REFUSED_CONNECTIONS, connections * (1 - STREAM_CONNECTIONS) / 4)
         self._limit = limit
         self._stream_limit = stream_limit
@@ -120,7 +162,7 @@ class OpenCalls:
 
     @property
     def stream_limit(self) -> int:
-        """The current maximum number of clients' streams."""
+        """The number of concurrent streaming calls that the server currently allows its clients."""
         lower = self._stream_limit()
         return self._limit if lower is None else min(self._limit, lower)
 
@@ -130,38 +172,45 @@ class OpenCalls:
         return len(self._peers)
 
     def track(self, call: OpenCall, *, streaming: bool) -> None:
-        """Track a call until `untrack`, whether or not it is admitted."""
+        """Record a gRPC call as in progress until `untrack` is called. This includes calls that are then refused."""
         self._tracked += 1
         self._idle.clear()
         if streaming:
             self.streams.add(call)
 
     def untrack(self, call: OpenCall) -> None:
-        """Undo `track`."""
+        """Record that a gRPC call is no longer in progress."""
         self.streams.discard(call)
         self._tracked -= 1
         if not self._tracked:
             self._idle.set()
 
     def admit(self, call: OpenCall, kind: CallKind) -> None:
-        """Count a call against a limit until `release`. Raises `ResourceExhaustedError` above it."""
+        """Count a call against the concurrency limit of its `kind`, until `release` is called.
+
+        Raises `ResourceExhaustedError` if that limit is already reached.
+        """
         self._check(kind, call)
         self._count(kind, call, 1)
         call.kind = kind
 
     def release(self, call: OpenCall) -> None:
-        """Stop counting a call, if it was admitted."""
+        """Stop counting a call against its concurrency limit. This does nothing unless `admit` has counted it."""
         if call.kind:
             self._count(call.kind, call, -1)
             call.kind = None
 
     def note_failure(self, call: OpenCall, error: Exception) -> None:
-        """Note the error of a handler, since the service may have a stream limit of its own."""
+        """If a call's handler failed with `TOO_MANY_STREAMS`, record that its connection had a stream refused.
+
+        A service raises that error if it has its own limit on streams. The recorded connections are closed when there
+        are too many of them.
+        """
         if isinstance(error, ResourceExhaustedError) and error.reason == "TOO_MANY_STREAMS":
             self._note_refused(call.peer)
 
     def kind_of(self, call: OpenCall, *, streaming: bool) -> CallKind:
-        """Return the limit against which a call counts."""
+        """Return the category of a call, which decides the concurrency limit that it counts against."""
         service = call.method.partition("/")[0]
         if streaming and service in (HEALTH, REFLECTION):
             return CallKind.WATCH
@@ -204,7 +253,11 @@ class OpenCalls:
         self._check_share(CallKind.UNARY, call.tenant, limit, UNARY_SHARE if call.tenant else 1.0)
 
     def _check_share(self, kind: CallKind, tenant: str, limit: int, share: float) -> None:
-        """Above a fraction of the limit, refuse the tenants that have an equal part of that fraction, or more."""
+        """Refuse a call if the server is busy and the call's tenant already has its equal share of the calls.
+
+        A tenant is a group of callers, such as a virtual host. The server is busy once the fraction `share` of `limit`
+        is in use. Under memory pressure, that fraction is `PRESSURE_SHARE` instead.
+        """
         is_short = PROCESS.pressure()
         divided = int(limit * (PRESSURE_SHARE if is_short else share))
         tenants = self._tenants[kind]
@@ -236,7 +289,10 @@ class OpenCalls:
             self.too_many_refused.set()
 
     def take_refused_peers(self) -> set[str]:
-        """Return, once, the connections on which a stream was refused and that carry no call now."""
+        """Return the client addresses of the connections to close because a stream on them was refused.
+
+        Connections that still carry another call are left out. The record of refused connections is then cleared.
+        """
         self.too_many_refused.clear()
         peers, self._refused_peers = self._refused_peers, set()
         return peers - self._peers.keys()

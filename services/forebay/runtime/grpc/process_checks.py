@@ -1,4 +1,7 @@
-"""Refuses to use gRPC in a process where it would hang, and warns of a fork that it may crash."""
+"""Checks that gRPC can work safely in the current process.
+
+The checks raise an error where gRPC would hang, and log a warning at a fork whose child gRPC may crash.
+"""
 
 import os
 import sys
@@ -10,16 +13,25 @@ from forebay.util.library_log import LibraryLogger
 
 FORK_SUPPORT = "GRPC_ENABLE_FORK_SUPPORT"
 _FORK_SUPPORT_AT_IMPORT = os.environ.get(FORK_SUPPORT, "")
-"""gRPC reads the variable once, when it is first used. That can be earlier than a client's first call."""
+"""The value of gRPC's fork support environment variable when this module was imported.
+
+gRPC reads the variable once, at its first use, which can be earlier than a client's first call.
+"""
 _FALSE = ("0", "f", "false", "n", "no")
 LOG_SECONDS = 1.0
-"""Time to wait for the warning, so that the next child does not inherit a locked stream."""
+"""Maximum seconds that a forking process waits for the warning about its fork to be logged.
+
+If it forked again in the middle of logging, the new child would inherit a locked output stream.
+"""
 
 log = LibraryLogger(__name__)
 
 
 def check_native_threads() -> None:
-    """Raise `ClientError` if threads have been replaced with greenlets, which gRPC's poller would block for good."""
+    """Raise `ClientError` if gevent or eventlet has replaced threads with greenlets.
+
+    gRPC's poller needs a real thread. In a greenlet, it would block all other greenlets forever.
+    """
     gevent, eventlet = sys.modules.get("gevent.monkey"), sys.modules.get("eventlet.patcher")
     for name, patched in (
         ("gevent", gevent and gevent.is_module_patched("threading")),
@@ -42,10 +54,13 @@ def check_not_forked(pid: int) -> None:
 
 
 def warn_at_first_fork(channels: Sized) -> None:
-    """Log the first fork during which there are `channels`, unless the program has turned gRPC's fork handlers off.
+    """Arrange for a warning to be logged the first time that the process forks while it has gRPC `channels`.
 
-    They restart gRPC's threads in the child, which can abort it (https://github.com/grpc/grpc/issues/43055). Only the
-    program can turn them off: they apply to the whole process, and a child that uses gRPC itself hangs without them.
+    gRPC's fork handlers restart its threads in the child process, which can crash the child
+    (https://github.com/grpc/grpc/issues/43055). There is no warning if the program has turned those handlers off.
+
+    Forebay cannot turn them off itself. The setting applies to the whole process, and without the handlers, a child
+    that uses gRPC hangs.
     """
     has_warned = False
 

@@ -66,5 +66,8 @@ def field_headers(field: int, lengths: Iterable[int]) -> list[bytes]:
 
 @cache
 def _header_encoder(field: int) -> Callable[[int], bytes]:
-    """Return `field_header` for one field. A cache with a single integer key is twice as fast."""
+    """Return a caching function that takes a length and returns `field_header` for this protobuf field.
+
+    Each field has its own cache, because a lookup by one integer is twice as fast as one by field and length.
+    """
     return lru_cache(maxsize=8192)(partial(field_header, field))

@@ -1,4 +1,7 @@
-"""Makes the calls that a service refuses or ends visible: in a metric, a rate-limited log line and a degradation."""
+"""Reports the gRPC calls that a service refuses or ends early.
+
+They are counted in a metric and logged at a limited rate. Some also make the service's status show it as degraded.
+"""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
@@ -10,7 +13,10 @@ from forebay.runtime.monitoring.throttled_log import ThrottledLog
 from forebay.runtime.service import Degradation
 
 LASTING_SECONDS = 30.0
-"""Time for which a refusal that the administrator can remedy is reported as a degradation."""
+"""Seconds for which a service reports itself as degraded after it has refused a call.
+
+This applies only to refusals that the administrator can remedy.
+"""
 DEGRADATIONS = {
     "TOO_MANY_CONNECTIONS": "ConnectionLimit",
     "TOO_MANY_HANDSHAKES": "HandshakeLimit",
@@ -21,12 +27,16 @@ DEGRADATIONS = {
 
 
 class Refusals:
-    """Counts refusals by reason."""
+    """Counts and logs the calls that a service refuses, by the reason for the refusal."""
 
     def __init__(
         self, clock: Clock, degradations: Mapping[str, str] = DEGRADATIONS, event: str = "call refused"
     ) -> None:
-        """`degradations` has the reasons that are reported as a degradation, each with the name of that."""
+        """Create the counters. `event` is the message under which refusals are logged.
+
+        `degradations` has the refusal reasons that make the service report itself as degraded. It maps each of them to
+        the name under which that problem is reported.
+        """
         self._degradations = degradations
         self._clock = clock
         self._counts: Counter[str] = Counter()
@@ -34,20 +44,20 @@ class Refusals:
         self._latest: dict[str, tuple[float, str]] = {}
 
     def record(self, reason: str, problem: str, peer: str) -> None:
-        """Record one refusal."""
+        """Count a refused gRPC call under its `reason` code, and log a rate-limited warning."""
         self._counts[reason] += 1
         self._latest[reason] = self._clock.monotonic(), problem
         self._logs[reason].warn(reason=reason, problem=problem, peer=peer, total=self._counts[reason])
 
     def degradations(self) -> list[Degradation]:
-        """Return a degradation for each limit that has recently refused a call."""
+        """Return a problem report for each limit that has recently caused a gRPC call to be refused."""
         since = self._clock.monotonic() - LASTING_SECONDS
         recent = ((reason, problem) for reason, (time, problem) in self._latest.items() if time > since)
         names = self._degradations
         return [Degradation(names[reason], problem) for reason, problem in recent if reason in names]
 
     def collect(self) -> Iterable[Metric]:
-        """Yield the counts."""
+        """Yield the Prometheus counter of refused gRPC calls, labeled by reason."""
         documentation = "Calls that were refused or ended because of a limit, an access rule or a certificate."
         yield self.metric("forebay_grpc_refusals", documentation)
 

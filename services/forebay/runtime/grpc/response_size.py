@@ -12,18 +12,27 @@ M = TypeVar("M", bound=Message)
 DEFAULT_RECEIVE_LIMIT = 4 << 20
 """Bytes of the largest response that gRPC clients accept unless configured otherwise."""
 BATCH_BYTES = 3 << 20
-"""Bytes of items in one response; the rest of the limit is left for its other fields."""
+"""Maximum total bytes of the list items in one gRPC response.
+
+It is below gRPC's default message limit, to leave room for the other fields of the response.
+"""
 _FRAMING = 6
-"""Bytes of an item's tag and length."""
+"""Bytes allowed for the protobuf tag and length prefix of each element in a repeated field."""
 
 
 def receive_limit(declared: int) -> int:
-    """Return the limit of a client that sent this `max_response_bytes`."""
+    """Return the largest response, in bytes, that a client accepts, given the `max_response_bytes` that it sent.
+
+    It is never less than gRPC's default limit.
+    """
     return max(declared, DEFAULT_RECEIVE_LIMIT)
 
 
 def batches(items: Iterable[M]) -> Iterator[list[M]]:
-    """Split items, in order, into lists of at most `BATCH_BYTES`. A larger item is alone; no items give one list."""
+    """Split protobuf messages, in order, into lists whose total size is at most `BATCH_BYTES`.
+
+    A message that is larger than that gets a list of its own. If there are no messages, one empty list is yielded.
+    """
     batch: list[M] = []
     used = 0
     for item in items:
@@ -37,9 +46,10 @@ def batches(items: Iterable[M]) -> Iterator[list[M]]:
 
 
 def split(response: M) -> list[M]:
-    """Split a streamed response that exceeds the default limit into several that merge back into it.
+    """Split a response that exceeds gRPC's default size limit into smaller responses for a stream.
 
-    Lists of messages are cut between items and follow in field order. All other fields go first.
+    Merging the smaller responses gives the original one. The fields that do not contain messages are sent first. The
+    message fields follow in field order, and a repeated field is split between its items.
     """
     if response.ByteSize() <= DEFAULT_RECEIVE_LIMIT - _FRAMING:
         return [response]
@@ -54,7 +64,7 @@ def split(response: M) -> list[M]:
 
 
 def exceeds_receive_limit(size: int, limit: int) -> FailedPreconditionError:
-    """Return the error for a message that is withheld because the client would discard it."""
+    """Return the error for a queued message that is not sent because it exceeds the client's receive limit."""
     return FailedPreconditionError(
         f"the next message needs a response of {size} bytes, above the client's limit of {limit}, and stays queued: "
         "raise the channel's receive limit and set max_response_bytes to it",

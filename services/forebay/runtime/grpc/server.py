@@ -21,13 +21,23 @@ from forebay.runtime.security.tls import server_credentials
 
 MIN_PENDING_CALLS, MAX_PENDING_CALLS = 1000, 20_000
 PENDING_CALL_BYTES = 17 << 10
-"""Memory of a call that waits in gRPC for the service to accept it."""
+"""Bytes of memory that one call takes while it waits inside gRPC for the server to accept it."""
 PENDING_SHARE = 0.3
-"""Fraction of the headroom for such calls. It lets all the streams that fit in memory reconnect at once."""
+"""Fraction of the service's usable memory that may be taken by gRPC calls waiting to be accepted.
+
+It is large enough for all clients to reopen their streams at once, even if the service had as many streams as its
+memory allows.
+"""
 SPARE_PENDING_CALLS = 100
-"""Places for the waiting calls of others, while one connection has all that it may."""
+"""Number of gRPC calls that may wait to be accepted in addition to `GrpcSettings.pending_calls`.
+
+One connection may have that many calls waiting by itself, so this margin leaves room for other clients.
+"""
 ACCEPT_SECONDS = 60
-"""Time that a connection has for its handshake, and that a call may wait for a busy server to accept it."""
+"""Timeout in seconds for a new connection's handshake.
+
+It is also the longest time that a call may wait inside gRPC for a busy server to accept it.
+"""
 
 
 @dataclass(frozen=True)
@@ -41,17 +51,23 @@ class GrpcSettings:
     insecure: bool = False
     """Allows plaintext on non-loopback addresses."""
     reflection: bool = False
-    """Enables server reflection for the callers that have an access rule."""
+    """Enables gRPC server reflection. If the service has access rules, only callers that match a rule may use it."""
     receive_limit: int = MESSAGE_LIMIT
     """Maximum bytes of a request message."""
     send_limit: int = MESSAGE_LIMIT
     """Maximum bytes of a response message."""
     concurrent_calls: int = 1000
-    """Maximum concurrent streams, and separately unary calls. Further ones fail with RESOURCE_EXHAUSTED."""
+    """Maximum number of concurrent streaming calls. Unary calls have a separate limit of the same size.
+
+    Further calls fail with RESOURCE_EXHAUSTED.
+    """
     connection_age: float = 3600.0
     """Seconds after which a client is asked to use a new connection for new calls, so that load spreads to new pods."""
     connection_age_grace: float = UNLIMITED_GRACE
-    """Seconds that calls on such a connection are given to finish. By default they are never ended."""
+    """Seconds that running calls get to finish once their connection reaches `connection_age`.
+
+    The default is unlimited.
+    """
     keepalive: float = 60.0
     """Seconds of silence before the server pings a connection."""
     keepalive_timeout: float = 20.0
@@ -60,22 +76,33 @@ class GrpcSettings:
     memory_limit: int = 0
     """The service's memory limit at startup, in bytes; 0 for none."""
     requires_login: bool = False
-    """Allows plaintext on non-loopback addresses, where only callers with a password are served."""
-    login_listen: str = ""
-    """A second listen address, for callers with a password. With TLS, it needs no client certificate."""
-    limits_each_connection: bool = False
-    """Makes the calls of a connection beyond `pending_calls` wait in their own client, so that its burst cancels none.
+    """Whether callers on other machines must log in with a password when they connect without TLS.
 
-    Only for a service that admits fewer streams than that, or a stream would wait without an error.
+    If true, the server may listen without TLS on addresses other than loopback.
+    """
+    login_listen: str = ""
+    """A second listen address, for callers that log in with a password.
+
+    If the server uses TLS, this listener does not require a client certificate.
+    """
+    limits_each_connection: bool = False
+    """Whether to limit each connection to `pending_calls` concurrent calls at the HTTP/2 level.
+
+    The excess calls of a burst then wait in the client. Use this only if the service's own limit on streams is lower
+    than `pending_calls`. Otherwise a stream above that limit would wait in the client instead of getting an error.
     """
     trusted_socket: Path | None = None
-    """Makes callers without TLS log in on loopback too, except on a private Unix socket at this path."""
+    """Path of a private Unix socket on which callers need no login.
+
+    If it is set, callers without TLS must log in even on loopback.
+    """
 
     @property
     def pending_calls(self) -> int:
-        """The number of calls of one method that may wait to be accepted. gRPC cancels further ones.
+        """Maximum number of calls of one method that may wait inside gRPC to be accepted. gRPC cancels any more.
 
-        It only protects the memory from calls that arrive faster than `OpenCalls` can refuse them.
+        Excess calls are normally accepted and then refused by `OpenCalls`. This limit only protects the process's
+        memory when calls arrive too fast for that.
         """
         calls = max(self.concurrent_calls, MAX_PENDING_CALLS)
         if self.memory_limit:
@@ -113,7 +140,10 @@ class GrpcSettings:
 def make_server(
     settings: GrpcSettings, interceptors: Sequence[grpc.aio.ServerInterceptor], *, fixed_window: bool = False
 ) -> grpc.aio.Server:
-    """Create a server that is not listening yet. See `Service.fixed_window`."""
+    """Create a gRPC server that is not listening yet.
+
+    `fixed_window` keeps gRPC from growing its receive window; see `Service.fixed_window`.
+    """
     options = [*settings.options(), ("grpc.http2.bdp_probe", int(not fixed_window))]
     return create_server(interceptors, options)
 

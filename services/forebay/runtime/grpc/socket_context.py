@@ -16,29 +16,44 @@ from forebay.runtime.network.address import Address
 
 @dataclass(frozen=True)
 class GrpcServerInfo:
-    """What a service needs to serve its methods on further listeners."""
+    """The settings, port and call checks of a service's gRPC server.
+
+    A service needs them to offer the same methods on additional sockets of its own.
+    """
 
     settings: GrpcSettings
     port: int
     """The bound port."""
     guard: CallGuard
     grace: float = 0.0
-    """Seconds after `Service.quiesce` at which the server cancels its calls."""
+    """Seconds for which calls in progress may continue at shutdown before the gRPC server cancels them.
+
+    The time counts from the call of `Service.quiesce`.
+    """
 
 
 @runtime_checkable
 class SocketService(Protocol):
-    """A service that has such listeners."""
+    """The interface of a service that also accepts calls on its own sockets, bypassing the gRPC server.
+
+    Such a service is told about the gRPC server, so that it can apply the same authorization and limits.
+    """
 
     def listening(self, server: GrpcServerInfo) -> None:
-        """Learn of the gRPC server, before `start`."""
+        """Hook that tells the service about its gRPC server: its settings, its port and its `CallGuard`.
+
+        The `Host` that runs the service calls this before `start`.
+        """
 
 
 class SocketContext:
-    """The part of `grpc.aio.ServicerContext` that `CallGuard` uses."""
+    """Stands in for a gRPC call's context when a client is connected over a non-gRPC socket.
+
+    It implements the methods of `grpc.aio.ServicerContext` that `CallGuard` needs to authorize and limit the client.
+    """
 
     def __init__(self, transport: asyncio.BaseTransport) -> None:
-        """The transport has completed its TLS handshake, if it has one."""
+        """Describe the client of a transport, which must have completed its TLS handshake if it uses TLS."""
         self.status = b""
         """The serialized `google.rpc.Status` with which the call has ended; empty for success."""
         self._code = grpc.StatusCode.OK
@@ -47,11 +62,11 @@ class SocketContext:
         self._auth = {} if tls is None else _auth_context(tls)
 
     def invocation_metadata(self) -> tuple[()]:
-        """Return no metadata."""
+        """Return an empty tuple, because a client on a non-gRPC socket sends no gRPC metadata."""
         return ()
 
     def peer(self) -> str:
-        """Return the client's address, as gRPC writes it."""
+        """Return the client's address in gRPC's notation, such as `ipv4:10.0.0.1:4711`."""
         return self._peer
 
     def auth_context(self) -> dict[str, list[bytes]]:
@@ -80,18 +95,22 @@ def _peer(transport: asyncio.BaseTransport) -> str:
 
 def _auth_context(tls: Any) -> dict[str, list[bytes]]:
     certificate = tls.getpeercert()
-    names = [*certificate.get("subjectAltName", ()), *(each for part in certificate["subject"] for each in part)]
+    names = [*certificate.get("subjectAltName", ()), *(pair for part in certificate["subject"] for pair in part)]
     kinds = {"peer_dns": "DNS", "peer_uri": "URI", "x509_common_name": "commonName"}
     context = {key: [name.encode() for kind, name in names if kind == wanted] for key, wanted in kinds.items()}
     del context["x509_common_name"][1:]
-    chain = [ssl.DER_cert_to_PEM_cert(each).encode() for each in certificate_chain(tls, verified=False)]
+    chain = [ssl.DER_cert_to_PEM_cert(der).encode() for der in certificate_chain(tls, verified=False)]
     return context | {"transport_security_type": [b"ssl"], "x509_pem_cert_chain": chain}
 
 
 def certificate_chain(tls: Any, *, verified: bool) -> list[bytes]:
-    """Return the peer's certificates of an `SSLObject` in DER: those that it sent, or those that verified it."""
+    """Return the certificate chain of the other side of a TLS connection (an `SSLObject`), in DER format.
+
+    If `verified` is true, this is the chain that verification built. Otherwise it is the chain as the other side sent
+    it.
+    """
     if sys.version_info >= (3, 13):
         return list(tls.get_verified_chain() if verified else tls.get_unverified_chain())
     # See https://github.com/python/cpython/issues/109109.
     chain = tls._sslobj.get_verified_chain() if verified else tls._sslobj.get_unverified_chain()
-    return [ssl.PEM_cert_to_DER_cert(each.public_bytes()) for each in chain]
+    return [ssl.PEM_cert_to_DER_cert(cert.public_bytes()) for cert in chain]

@@ -18,7 +18,10 @@ MESSAGE_LIMIT = 1024
 """Maximum characters of an error message. gRPC limits metadata, including the details, to 8 KiB."""
 INTERRUPTED = "the service shut down during the call"
 VIOLATIONS_LIMIT = 2048
-"""Maximum bytes of field violations, for the same reason. The message says how many were omitted."""
+"""Maximum bytes of field validation errors in one gRPC status, because gRPC limits metadata to 8 KiB.
+
+The error message says how many of them were omitted.
+"""
 
 
 def to_status(error: ServiceError, request_id: str = "") -> status_pb2.Status:
@@ -49,7 +52,7 @@ def truncate(text: str) -> str:
 
 
 def bad_request(error: ServiceError) -> tuple[error_details_pb2.BadRequest, int]:
-    """Return the field violations that fit in the limit, and the number omitted."""
+    """Return a `BadRequest` with the field errors that fit in `VIOLATIONS_LIMIT`, and the number left out."""
     detail = error_details_pb2.BadRequest()
     for index, (field, description) in enumerate(error.violations):
         if detail.ByteSize() + len(field) + len(description) > VIOLATIONS_LIMIT:
@@ -120,7 +123,9 @@ def read_bad_request(error: ServiceError, detail: any_pb2.Any) -> None:
     """Copy the field violations to the error."""
     request = error_details_pb2.BadRequest()
     detail.Unpack(request)
-    error.violations = tuple(FieldViolation(each.field, each.description) for each in request.field_violations)
+    error.violations = tuple(
+        FieldViolation(error_field.field, error_field.description) for error_field in request.field_violations
+    )
 
 
 def read_retry_info(error: ServiceError, detail: any_pb2.Any) -> None:
@@ -131,7 +136,7 @@ def read_retry_info(error: ServiceError, detail: any_pb2.Any) -> None:
 
 
 def read_resource_info(error: ServiceError, detail: any_pb2.Any) -> None:
-    """Copy the resource to the error."""
+    """Set `error.resource` to the resource type and name in a gRPC `ResourceInfo` error detail."""
     info = error_details_pb2.ResourceInfo()
     detail.Unpack(info)
     error.resource = Resource(info.resource_type, info.resource_name)

@@ -1,4 +1,7 @@
-"""Ends the streams that may not continue: after a revocation, or when their unread responses exhaust the memory."""
+"""Ends the gRPC streams that must not continue.
+
+A stream is ended if its caller loses access, or if memory runs short because the client does not read its responses.
+"""
 
 import asyncio
 import time
@@ -13,19 +16,29 @@ from forebay.runtime.memory import PROCESS, Pressure, headroom
 from forebay.runtime.service import Degradation
 
 CHECK_SECONDS = 1.0
-"""Interval between checks of certificates."""
+"""Seconds between checks that the certificates of clients with open streams are still valid."""
 RESOURCE_SECONDS = 0.1
-"""Interval between checks of the process's memory, and before refused connections are closed."""
+"""Seconds between checks of the process's memory.
+
+The server also waits this long before it closes the connections of refused streams, so that the clients receive the
+refusal first.
+"""
 UNREAD_SECONDS = 0.5
-"""Time after which a response that is still being written counts as unread."""
+"""Seconds for which writing a response may block before the client is considered not to be reading it."""
 COPIES = 2
-"""Such a response is held once by Python and once by gRPC."""
+"""Number of copies that a response takes in memory until the client reads it: one in Python and one in gRPC."""
 MIN_UNREAD = {Pressure.HIGH: 0.2, Pressure.CRITICAL: 0.05}
-"""Fraction of the headroom below which unread responses are not worth closing a connection for."""
+"""Fraction of the usable memory that responses which clients have not read may take, by memory pressure level.
+
+If these responses take more, the server closes connections of the clients that are not reading.
+"""
 
 
 class StreamMonitor:
-    """Watches the open streams of one server. `memory_limit` returns the limit of the process, or 0 for none."""
+    """Watches a gRPC server's open streams, and ends those that lose access or tie up too much memory.
+
+    `memory_limit` is a function that returns the process's memory limit in bytes, or 0 if there is none.
+    """
 
     def __init__(self, guard: CallGuard, memory_limit: Callable[[], int]) -> None:
         self._guard = guard
@@ -51,7 +64,10 @@ class StreamMonitor:
         return [Degradation("MemoryNearLimit", problem)] if self._critical else []
 
     async def watch_certificates(self) -> None:
-        """End the streams whose certificate has expired or lost its CA, until cancelled."""
+        """Periodically end the streams whose client certificate has expired or whose CA was removed.
+
+        Runs until cancelled.
+        """
         while True:
             await asyncio.sleep(CHECK_SECONDS)
             if self._guard.certificates.refresh():
@@ -60,7 +76,11 @@ class StreamMonitor:
             self._check(call for call in streams if call.certificate and call.certificate.expires < now)
 
     async def close_refused(self, port: int) -> None:
-        """Close the connections of refused clients, which would use up what the limit protects, until cancelled."""
+        """Close the connections on which a stream was refused, whenever too many of them are open.
+
+        Even without a stream, those connections would use up the resources that the stream limit is meant to protect.
+        This runs until it is cancelled.
+        """
         calls = self._guard.calls
         while True:
             await calls.too_many_refused.wait()
@@ -68,7 +88,10 @@ class StreamMonitor:
             await asyncio.to_thread(close_connections, port, calls.take_refused_peers())
 
     async def watch_memory(self, port: int) -> None:
-        """Apply the memory limit to the process, and close connections under pressure, until cancelled."""
+        """Check the process's memory against its limit at intervals, until cancelled.
+
+        When memory is short, close the connections of clients that do not read their responses.
+        """
         try:
             while True:
                 PROCESS.set_limit(self._memory_limit())
@@ -82,7 +105,10 @@ class StreamMonitor:
             PROCESS.set_limit(0)
 
     def _not_reading(self, pressure: Pressure) -> list[str]:
-        """Choose the connections with the most unread bytes, until the rest hold little."""
+        """Return the client connections to close under memory pressure, because they do not read their responses.
+
+        Those with the most unread bytes are chosen first, until the rest use little memory.
+        """
         unread: Counter[str] = Counter()
         since = time.monotonic() - UNREAD_SECONDS
         for call in self._guard.calls.streams:

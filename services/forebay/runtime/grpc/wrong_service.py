@@ -1,4 +1,7 @@
-"""Answers a call that was meant for another kind of Forebay service, and names the service that received it."""
+"""Refuses a gRPC call that was sent to the wrong kind of Forebay service.
+
+The error says which kind of service the client has actually reached.
+"""
 
 from collections.abc import Collection
 
@@ -16,20 +19,30 @@ OWNERS = {
     "forebay.conduit.v1.ConduitService": "a ConduitNode",
     "forebay.shovel.v1.ShovelService": "a Shovel",
 }
-"""The main gRPC service of each kind. Only that kind has services in the same package."""
+"""Maps the name of each main gRPC service to the kind of Forebay server that offers it, such as "a Store".
+
+The text is used in the error for a client that has connected to the wrong kind of server. Each protobuf package listed
+here belongs to only one kind.
+"""
 
 
 class WrongService:
-    """The handlers for the methods of all other kinds of service."""
+    """Provides gRPC handlers that refuse calls meant for other kinds of Forebay service, with an explanation."""
 
     def __init__(self, served: Collection[str]) -> None:
-        """`served` holds the full names of the server's own gRPC services."""
+        """Create the refusing handlers.
+
+        `served` has the full names of the gRPC services that this server does offer.
+        """
         own = next((kind for name, kind in OWNERS.items() if name in served), None)
         others = {name: kind for name, kind in OWNERS.items() if name not in served}
         self._handlers = {_package_of(name): _refusing(own, kind) for name, kind in others.items()} if own else {}
 
     def handler_for(self, method: str) -> "Handler | None":
-        """Return the handler that refuses `/package.Service/Method`; None unless another kind has that package."""
+        """Return a handler that refuses `method` if it belongs to another kind of Forebay service, or else None.
+
+        `method` has the form `/package.Service/Method`, and its protobuf package identifies the kind of service.
+        """
         return self._handlers.get(_package_of(method))
 
 

@@ -27,9 +27,10 @@ class FileLease:
 
     @renamed(patience="takeover_delay")
     async def take(self, holder: str, seconds: float, takeover_delay: float = 0.0) -> int | None:
-        """Lock the file, record the holder and return the new epoch; None if it is already locked.
+        """Lock the file, record the holder in it, and return the new epoch (fencing token).
 
-        `seconds` and `takeover_delay` are ignored, because the kernel knows when a holder has exited.
+        Returns None if the file is already locked. `seconds` and `takeover_delay` are ignored: the kernel frees the
+        lock when its holder exits, so the lease needs no expiry.
         """
         with file_errors(self._path):
             return await asyncio.to_thread(self._take, holder)

@@ -8,7 +8,11 @@ ID_BYTES = 8
 
 
 def holder(directory: Path) -> str:
-    """Return a locked directory's random holder id, creating it if it is missing or was lost in a power failure."""
+    """Return the random ID under which the service that owns this data directory holds leases.
+
+    The ID is stored in a file in the directory, which the caller must have locked. A new ID is created if the file is
+    missing, or is empty after a power failure.
+    """
     file = directory / NAME
     if file.exists() and (text := file.read_text()):
         return text

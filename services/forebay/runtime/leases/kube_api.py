@@ -40,9 +40,9 @@ class KubeApi(Closing):
     """A connection to the API server. The token is read for each request, since Kubernetes renews the file."""
 
     def __init__(self, url: str, account: Path = ACCOUNT, timeout: float = 5.0) -> None:
-        """`url` is e.g.
+        """Create a client for the API server at `url`, such as `https://10.0.0.1:443`.
 
-        `https://10.0.0.1:443`. `account` holds token, ca.crt and namespace. `timeout` is in seconds.
+        `account` is the directory with the files token, ca.crt and namespace. `timeout` is in seconds.
         """
         self._account = account
         is_https = url.startswith("https:")

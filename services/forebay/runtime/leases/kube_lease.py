@@ -11,7 +11,7 @@ from forebay.runtime.leases.lease import LeaseStatus
 from forebay.util.aliases import renamed
 
 NOTE = "forebay.dev/note"
-"""Annotation that stores the holder's note."""
+"""Annotation of the Lease in which its holder can store a text for later holders."""
 FOUND, CREATED, FORBIDDEN, MISSING, CONFLICT = 200, 201, 403, 404, 409
 
 
@@ -37,11 +37,15 @@ class KubeLease:
         self._path = f"{self._collection}/{name}"
         self._clock = clock
         self._seen: tuple[object, float] = (None, 0.0)
-        """The last observed renewal by another holder, and the local time at which it was first seen."""
+        """Another holder's latest renewal of the Lease, and the local time when this process first saw it."""
 
     @renamed(patience="takeover_delay")
     async def take(self, holder: str, seconds: float, takeover_delay: float = 0.0) -> int | None:
-        """Create the Lease, or take it `takeover_delay` seconds after it is freed or expires. Returns the epoch."""
+        """Try to acquire the Kubernetes Lease, creating it if necessary.
+
+        Unless `holder` already holds it, an existing Lease is taken only `takeover_delay` seconds after it is freed or
+        expires. Returns the new epoch (fencing token), or None if it was not acquired.
+        """
         found = await self._read()
         if found is None:
             wanted = {"metadata": self._metadata, "spec": self._spec(holder, seconds, 1)}
@@ -61,7 +65,7 @@ class KubeLease:
         return False
 
     async def release(self, holder: str) -> None:
-        """Clear the holder, unless another process holds the Lease."""
+        """Free the Kubernetes Lease by clearing its holder field. This does nothing unless `holder` holds it."""
         found = await self._read()
         if found is not None and found.get("spec", {}).get("holderIdentity") == holder:
             spec = {**found["spec"], "holderIdentity": "", "renewTime": self._now(), "leaseDurationSeconds": 1}
@@ -76,7 +80,10 @@ class KubeLease:
         )
 
     async def write_note(self, holder: str, note: str) -> bool:
-        """Store a note on the Lease. Returns False, and writes nothing, if `holder` does not hold it."""
+        """Store the text `note` in an annotation of the Lease, where later holders can read it.
+
+        Returns False, and writes nothing, if `holder` does not hold the Lease.
+        """
         while (found := await self._read()) is not None and found.get("spec", {}).get("holderIdentity") == holder:
             metadata = found["metadata"]
             noted = {**metadata, "annotations": {**(metadata.get("annotations") or {}), NOTE: note}}
@@ -112,7 +119,7 @@ class KubeLease:
         return await self._api.request("PUT", self._path, {**found, "spec": spec})
 
     def _epoch(self, response: ApiResponse) -> int | None:
-        """Return the epoch after a write, or None if the write conflicted."""
+        """Return the Lease's transition count from the response to a write, or None if the write had a conflict."""
         if response.status == CONFLICT:
             return None
         return transitions(self._checked(response, FOUND, CREATED).body)

@@ -33,13 +33,14 @@ class LeaseRecord(Protocol):
     """Storage for a lease. Every method raises `LeaseError` if the record cannot be read or written."""
 
     name: str
-    """For logs and errors."""
+    """The lease's name, for logs and errors."""
 
     @renamed(patience="takeover_delay")
     async def take(self, holder: str, seconds: float, takeover_delay: float = 0.0) -> int | None:
-        """Acquire the lease and return its epoch, which increases with each acquisition; None if it is held.
+        """Try to acquire the lease, and return its new epoch, a number that increases with each acquisition.
 
-        `takeover_delay` is the number of seconds to let others go first after the lease becomes free.
+        Returns None if the lease is held. A lease that has become free is taken only after `takeover_delay` seconds, so
+        that other processes get the first chance.
         """
         ...
 
@@ -63,9 +64,12 @@ class LeaseSettings:
     seconds: float = 15.0
     """Lease duration: the time for which a crashed holder blocks others."""
     safe_part: float = 2 / 3
-    """Fraction of the duration that the holder relies on, counted from when it requested the renewal."""
+    """Fraction of the lease duration for which the holder relies on its lease after each renewal.
+
+    The time is counted from when the holder sent the renewal request. The rest of the duration is a safety margin.
+    """
     renewals: int = 6
-    """Number of renewals during that fraction."""
+    """Number of renewals within the time for which the holder relies on its lease (`seconds * safe_part`)."""
     retry: BackoffSettings = field(default_factory=lambda: BackoffSettings(first=1.0, max_delay=5.0))
     """Back-off between attempts to acquire the lease."""
 
@@ -79,7 +83,11 @@ class LeaseDeadline:
         self._end = clock.monotonic()
 
     def extend(self, requested_at: float) -> None:
-        """Extend the deadline from the monotonic time of the request, since the grant may have happened right then."""
+        """Extend the lease's local deadline after a renewal.
+
+        It is counted from `requested_at`, the monotonic time of the request, because the lease may have been renewed
+        that early.
+        """
         self._end = max(self._end, requested_at + self._seconds)
 
     def end(self) -> None:
@@ -102,14 +110,25 @@ class Lease:
     def __init__(
         self, record: LeaseRecord, holder: str, clock: Clock, random: Random, settings: LeaseSettings | None = None
     ) -> None:
-        """`holder` must be unique among concurrent processes, so include a random part."""
+        """Create a lease that is stored in `record`, without acquiring it yet.
+
+        `holder` identifies this process. It must differ from that of every concurrent process, so include a random
+        part.
+        """
         self.holder = holder
         self.epoch = 0
-        """Fencing token of the last acquisition. Anyone who has seen a higher epoch must reject this holder."""
+        """The fencing token from this process's latest acquisition of the lease.
+
+        It increases with each acquisition. A peer that has seen a higher number must reject this process as a former
+        holder.
+        """
         self.lost = asyncio.Event()
-        """Set if the lease ends before it is released. Cleared by the next acquisition."""
+        """An event that is set if this process loses the lease without releasing it.
+
+        It is cleared when the lease is acquired again.
+        """
         self.takeover_delay = 0.0
-        """Seconds to let others go first after the lease becomes free."""
+        """Seconds to wait before acquiring a lease that has become free, to let other processes take it first."""
         self._record = record
         self._clock = clock
         self._settings = settings or LeaseSettings()
@@ -123,7 +142,7 @@ class Lease:
         return self._deadline.remaining() > 0
 
     async def acquire(self) -> int:
-        """Wait until the lease is acquired, start renewing it, and return the epoch."""
+        """Wait until the lease is acquired, and start renewing it. Return its epoch, which is the fencing token."""
         while not await self.try_acquire():
             await self._clock.sleep(self._backoff.fail())
         self._backoff.reset()
@@ -174,7 +193,10 @@ class Lease:
         self.lost.set()
 
     async def _renew(self) -> None:
-        """Extend the deadline, or end it if the lease is lost. After an error, the deadline stays as it is."""
+        """Renew the lease once, and extend its local deadline, or expire the deadline if the lease is lost.
+
+        After an error, the deadline stays as it is.
+        """
         requested_at = self._clock.monotonic()
         try:
             async with asyncio.timeout(self._deadline.remaining()):

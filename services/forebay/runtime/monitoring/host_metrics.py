@@ -18,7 +18,7 @@ def host_metrics(state: ServiceState, revisions: Revisions, stream_limit: int) -
     degraded = GaugeMetricFamily(
         "forebay_degraded", "1 for each reason that the service is degraded.", labels=["reason"]
     )
-    for reason in sorted({each.reason for each in state.degradations()}):
+    for reason in sorted({problem.reason for problem in state.degradations()}):
         degraded.add_metric([reason], 1.0)
     yield degraded
     yield GaugeMetricFamily("forebay_config_revision", "Applied configuration revision.", value=revisions.current)

@@ -1,6 +1,7 @@
-"""Runs an aiohttp application. By default, aiohttp logs a traceback for a request that it cannot parse.
+"""Runs an aiohttp application without filling the log when clients send malformed requests.
 
-See https://github.com/aio-libs/aiohttp/issues/3287.
+By default, aiohttp logs a traceback for each request that it cannot parse. See
+https://github.com/aio-libs/aiohttp/issues/3287.
 """
 
 import logging
@@ -14,25 +15,35 @@ from aiohttp.http import HttpProcessingError, RawRequestMessage
 from forebay.runtime.monitoring.throttled_log import ThrottledLog
 
 CLIENT_ERRORS = (HttpProcessingError, web.RequestPayloadError, ConnectionResetError, UnicodeEncodeError)
-"""The last two result from a truncated body, and from a response that quotes a header which is not UTF-8."""
+"""Exceptions that a malformed HTTP request can cause in aiohttp.
+
+`ConnectionResetError` results from a truncated request body. `UnicodeEncodeError` results when a response quotes a
+request header that is not UTF-8.
+"""
 
 
 class HttpRunner(web.AppRunner):
-    """A runner without an access log, which logs at most a rate-limited line for malformed requests."""
+    """An aiohttp application runner that logs little.
+
+    It writes no access log, and reports a malformed request with at most one rate-limited line.
+    """
 
     def __init__(self, application: web.Application, listener: str, shutdown_timeout: float) -> None:
-        """`listener` names the server in the log."""
+        """Create a runner for an aiohttp application. `listener` is the server's name in log entries."""
         super().__init__(application, access_log=None, logger=_ServerLog(listener), shutdown_timeout=shutdown_timeout)
 
     async def setup(self) -> None:
-        """See `web.AppRunner`."""
+        """Set up the aiohttp server.
+
+        It is patched to answer requests whose URL has an invalid host, which aiohttp would otherwise leave unanswered.
+        """
         await super().setup()
         server = cast("web.Server", self.server)
         server.request_factory = partial(_create_request, server.request_factory)
 
 
 class _ServerLog(logging.Logger):
-    """Omits the text of a malformed request, which may include a secret."""
+    """A logger for aiohttp that omits the text of a malformed request, which may include a secret."""
 
     def __init__(self, listener: str) -> None:
         super().__init__("aiohttp.server")

@@ -74,13 +74,19 @@ def shared_processors() -> list[Processor]:
 
 
 def unpack_library_entry(_logger: object, _method: str, event: MutableMapping[str, Any]) -> MutableMapping[str, Any]:
-    """Give a record of a `LibraryLogger` the same event and fields as any other entry."""
+    """A structlog processor that restores the event name and fields of a record that `LibraryLogger` has logged.
+
+    The record then looks like an entry that was logged through structlog directly.
+    """
     event.update(event.pop(ENTRY, {}))
     return event
 
 
 def output_processors(console: bool) -> list[Processor]:
-    """Return the processors that render an entry. Tracebacks are formatted first, so they are redacted too."""
+    """Return the structlog processors that redact a log entry and render it as console text or JSON.
+
+    Tracebacks are converted to text before the redaction, so that secrets in them are masked too.
+    """
     render: list[Processor] = (
         [escape_controls, structlog.dev.ConsoleRenderer()]
         if console
@@ -113,7 +119,7 @@ def masked(key: object, value: Any) -> Any:
     if isinstance(value, str):
         return USER_INFO.sub(MASK, value) if "://" in value else value
     if isinstance(value, Mapping):
-        return {name: masked(name, each) for name, each in value.items()}
+        return {name: masked(name, item) for name, item in value.items()}
     if isinstance(value, list | tuple | set | frozenset):
-        return [masked(None, each) for each in value]
+        return [masked(None, item) for item in value]
     return MASK if isinstance(value, Secret) else value

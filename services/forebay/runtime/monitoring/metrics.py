@@ -34,8 +34,8 @@ class LabelSets:
 
     @cached_property
     def texts(self) -> list[str]:
-        """Each set as it is written in a scrape."""
-        return [",".join(f'{name}="{_escape(each[name])}"' for name in sorted(each)) for each in self.labels]
+        """The labels of each series in Prometheus text format, such as `queue="orders",state="ready"`."""
+        return [",".join(f'{name}="{_escape(labels[name])}"' for name in sorted(labels)) for labels in self.labels]
 
 
 def _escape(value: str) -> str:
@@ -43,10 +43,16 @@ def _escape(value: str) -> str:
 
 
 class ColumnMetric(Metric):
-    """A gauge or counter with thousands of series, for which the library's encoder would take seconds."""
+    """A Prometheus gauge or counter that is fast to encode even with thousands of series.
+
+    It formats its own text for a scrape, because the encoder of prometheus_client would take seconds.
+    """
 
     def __init__(self, name: str, documentation: str, kind: str, series: LabelSets, values: Sequence[float]) -> None:
-        """`kind` is `gauge` or `counter`. A counter's `name` does not end in `_total`."""
+        """Create a metric with one of `values` for each label set in `series`.
+
+        `kind` is `gauge` or `counter`. Pass a counter's `name` without `_total`, which is appended.
+        """
         super().__init__(name, documentation, kind)
         del self.samples
         self._sample_name = f"{name}_total" if kind == "counter" else name
@@ -55,7 +61,10 @@ class ColumnMetric(Metric):
 
     @cached_property
     def samples(self) -> list[Sample]:  # type: ignore[override]
-        """The samples, which a scrape does not need."""
+        """The metric's values as Prometheus `Sample` objects.
+
+        They are built on demand, because a scrape uses `lines` instead.
+        """
         pairs = zip(self._series.labels, self._values, strict=True)
         return [Sample(self._sample_name, dict(labels), value) for labels, value in pairs]
 
@@ -74,7 +83,10 @@ def make_registry() -> CollectorRegistry:
 
 
 def rendered(registry: CollectorRegistry, accept: str) -> tuple[bytes, str]:
-    """Return a scrape's body and content type for an Accept header. Must be called on the event loop."""
+    """Return the body and content type of the response to a Prometheus scrape.
+
+    `accept` is the request's Accept header, which selects the format. This must be called on the event loop.
+    """
     try:
         encode, content_type = choose_encoder(accept)
     except TypeError:  # The header has a version that is not a number.

@@ -61,7 +61,11 @@ class MonitoringServer:
         return web.Response(body=body, headers={"Content-Type": content_type})
 
     async def healthz(self, request: web.Request) -> web.Response:
-        """Report that the event loop is responsive. A restart would fix nothing else, so nothing else is checked."""
+        """Answer the liveness probe with 200, which shows that the event loop is responsive.
+
+        Nothing else is checked, because a failed probe restarts the container, and a restart would fix no other
+        problem.
+        """
         return web.Response(text="ok\n")
 
     async def readyz(self, request: web.Request) -> web.Response:
@@ -70,6 +74,6 @@ class MonitoringServer:
             "service": self._state.name,
             "ready": self._state.ready,
             "phase": self._state.phase.value,
-            "degraded": [each._asdict() for each in self._state.degradations()],
+            "degraded": [problem._asdict() for problem in self._state.degradations()],
         }
         return web.json_response(content, status=200 if self._state.ready else 503)

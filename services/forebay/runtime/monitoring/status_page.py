@@ -15,7 +15,10 @@ REFRESH_SECONDS = 10
 MAX_ALERTS = 5
 
 _STYLES = {">": "number", "#": "hash"}
-"""CSS class of a column, by the prefix of its header."""
+"""Maps a marker character at the start of a column's header to the column's CSS class.
+
+For example, the header `>Size` makes a column of numbers.
+"""
 
 
 class Health(StrEnum):
@@ -30,7 +33,7 @@ class Health(StrEnum):
 
 
 class Badge(NamedTuple):
-    """A state, shown with the color and symbol of its health."""
+    """A status label on an HTML status page. Its `health` selects the color and symbol shown with its text."""
 
     text: str
     health: Health
@@ -51,12 +54,16 @@ class Table(NamedTuple):
 
     caption: str
     headers: Sequence[str]
-    """Prefix a header with `>` for a numeric column or `#` for hashes. If all titles are empty, the row is omitted."""
+    """The titles of the table's columns.
+
+    Prefix a title with `>` for a column of numbers, or with `#` for a column of hashes. If all titles are empty, the
+    table has no header row.
+    """
     rows: Iterable[Sequence[object]]
     footer: str = ""
 
     def columns(self) -> list[Column]:
-        """Parse the headers."""
+        """The title and CSS class of each column, parsed from `headers`."""
         return [Column(h[1:], _STYLES[h[0]]) if h[:1] in _STYLES else Column(h, None) for h in self.headers]
 
 

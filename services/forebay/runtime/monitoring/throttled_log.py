@@ -1,4 +1,4 @@
-"""A rate-limited warning, for events that a sender can cause at any rate."""
+"""Rate-limited logging of warnings, for events that a client could cause often enough to flood the log."""
 
 import time
 from collections.abc import Callable, Hashable
@@ -17,16 +17,16 @@ class LogRate(NamedTuple):
 
 
 SUMMARY = LogRate(1, 10.0)
-"""For warnings that state a total."""
+"""The log rate limit for summary warnings, each of which reports a total count of events."""
 DETAILED = LogRate(100, 60.0)
-"""For warnings that each have a subject of their own, such as an article."""
+"""The log rate limit for warnings that each describe a different item, such as one article."""
 HOURLY = LogRate(1, 3600.0)
-"""For warnings about something that may be intended."""
+"""A log rate limit of one entry per hour, for warnings about behavior that may be intentional."""
 MAX_SUBJECTS = 100
 
 
 class ThrottledLog:
-    """Logs one kind of warning up to a limit per interval."""
+    """Logs a recurring warning with a rate limit. Occurrences beyond the limit are only counted."""
 
     def __init__(self, event: str, now: Callable[[], float] = time.monotonic, rate: LogRate = SUMMARY) -> None:
         self._event = event
@@ -38,7 +38,7 @@ class ThrottledLog:
         self._summary_at = 0.0
 
     def warn(self, **fields: object) -> bool:
-        """Log the warning unless the limit is reached, and return whether it was logged."""
+        """Log the warning with `fields`, unless its rate limit is reached. Return whether it was logged."""
         now = self._now()
         if now >= self._interval_end:
             self._interval_end = now + self._rate.seconds
@@ -53,14 +53,20 @@ class ThrottledLog:
         return True
 
     def poll(self) -> None:
-        """Log how many entries were left out, once their interval is over. Warnings with a total do not need this."""
+        """Log how many warnings the rate limit has suppressed, if the interval in which that happened has ended.
+
+        There is no need to call this if each logged warning already includes a total count of the events.
+        """
         if self._suppressed and self._now() >= self._summary_at:
             log.warning("log entries were suppressed", entry=self._event, suppressed=self._suppressed)
             self._suppressed = 0
 
 
 class NoticeLog:
-    """Logs a warning about something that may be intended: once an hour for each subject, and for only a few."""
+    """Logs a warning about behavior that may be intentional, at most once an hour for each subject.
+
+    A subject is a key that identifies what the warning is about. At most `MAX_SUBJECTS` subjects are logged per hour.
+    """
 
     def __init__(self, event: str, now: Callable[[], float] = time.monotonic) -> None:
         self._event = event
@@ -69,14 +75,14 @@ class NoticeLog:
         self._subjects: set[Hashable] = set()
 
     def is_due(self, subject: Hashable) -> bool:
-        """Return whether `warn` would log."""
+        """Return whether a warning about `subject` may be logged now without exceeding the hourly limits."""
         if (now := self._now()) >= self._interval_end:
             self._interval_end = now + HOURLY.seconds
             self._subjects.clear()
         return subject not in self._subjects and len(self._subjects) < MAX_SUBJECTS
 
     def warn(self, subject: Hashable, **fields: object) -> None:
-        """Log the warning if it is due."""
+        """Log the warning about `subject`, unless it was already logged this hour or too many other subjects were."""
         if self.is_due(subject):
             self._subjects.add(subject)
             log.warning(self._event, **fields)

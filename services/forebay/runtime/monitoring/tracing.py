@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class Tracing:
-    """The no-op implementation, used when tracing is off."""
+    """The interface for tracing gRPC calls. This base class records nothing, and is used when tracing is off."""
 
     def call(self, method: str, context: Context) -> AbstractContextManager[None]:
         """Return a context manager for the span of one incoming call."""

@@ -22,9 +22,10 @@ _REMEDY = "close some connections, or raise the limit of open files"
 
 
 def bind(address: Address) -> list[socket.socket]:
-    """Return a TCP listener for each address of a host, all on one port. Raises `OSError`.
+    """Return a listening TCP socket for each IP address of `address.host`, all on the same port.
 
-    `::` means all addresses, with or without IPv6. Resolving a host name blocks.
+    The host `::` means all local addresses, whether or not the machine has IPv6. This blocks while it resolves a host
+    name. Raises `OSError`.
     """
     host = EVERYWHERE if address.host == "::" else address.host
     port = address.port
@@ -51,7 +52,10 @@ def bind(address: Address) -> list[socket.socket]:
 
 
 async def bind_in_thread(address: Address) -> list[socket.socket]:
-    """Like `bind`, without blocking. If the caller is cancelled, the port does not stay bound."""
+    """Create the listening sockets for an address in a worker thread, so that the event loop is not blocked.
+
+    If the caller is cancelled, the sockets are closed again.
+    """
     listeners: list[socket.socket] = []
     try:
         await finished(asyncio.to_thread(lambda: listeners.extend(bind(address))))
@@ -63,7 +67,10 @@ async def bind_in_thread(address: Address) -> list[socket.socket]:
 
 
 class Acceptor:
-    """Hands each new connection to its owner as a plain socket, from its creation until it is closed."""
+    """Accepts connections on listening sockets, and passes each to a callback as a plain socket.
+
+    It accepts from its creation until it is closed.
+    """
 
     def __init__(
         self,
@@ -72,12 +79,12 @@ class Acceptor:
         refused: Callable[[str, str, str], None],
         has_room: Callable[[], bool] | None = None,
     ) -> None:
-        """Start accepting.
+        """Start accepting connections on the listening sockets.
 
         Args:
-            listeners: Listening sockets, which the acceptor closes.
-            serve: Takes over a socket, given with its peer's address.
-            refused: Reports a refusal, given the reason, the problem and the peer.
+            listeners: The listening sockets. Closing the acceptor closes them.
+            serve: Called with each accepted socket and the client's address. It then owns the socket.
+            refused: Called for each refused connection with a reason code, a description and the client's address.
             has_room: While this returns False, new connections wait in the kernel's backlog.
         """
         self._listeners = listeners
@@ -96,7 +103,7 @@ class Acceptor:
         return int(self._listeners[0].getsockname()[1])
 
     def resume(self) -> None:
-        """End a pause early, because there is room again."""
+        """Start accepting connections again before the current pause ends, because there is room for them."""
         if self._pause_timer:
             self._pause_timer.cancel()
             self._pause_timer = None
@@ -158,6 +165,9 @@ def peer_name(peer: Any) -> str:
 
 
 async def attach(protocol: asyncio.BaseProtocol, connected: socket.socket, **options: Any) -> None:
-    """Move a socket's descriptor to a new transport, which alone closes it from now on."""
+    """Wrap a connected socket in an asyncio transport for `protocol`.
+
+    The transport takes over the descriptor, and is responsible for closing it.
+    """
     owned = socket.socket(fileno=connected.detach())
     await asyncio.get_running_loop().connect_accepted_socket(lambda: protocol, owned, **options)

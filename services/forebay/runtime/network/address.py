@@ -55,7 +55,10 @@ def parse_address(text: str) -> Address:
 
 
 def without_password(text: str) -> str:
-    """Return an address for an error message. It may be a URL with a login, also where none is allowed."""
+    """Return an address with any password in it replaced by `***`, for use in an error message.
+
+    A user may pass a URL with a password even where only `host:port` is allowed.
+    """
     return re.sub(r":(?!//).*@", ":***@", text, flags=re.DOTALL)
 
 

@@ -5,13 +5,17 @@ import socket
 EVERYWHERE = "::" if socket.has_dualstack_ipv6() else "0.0.0.0"  # noqa: S104 binding to all interfaces is the purpose
 IPV6_LOOPBACK = "::1"
 IPV4_LOCALHOST = ("127.0.0.1", "0.0.0.0")  # noqa: S104 only compared
-"""The listen addresses that `localhost` reaches over IPv4 alone."""
+"""The IPv4 listen addresses on which a server is reachable as `localhost`.
+
+A server on one of them is not reachable at `::1`, the IPv6 address of `localhost`.
+"""
 
 
 def localhost_socket(host: str, port: int, backlog: int | None = None) -> socket.socket | None:
-    """Return a listener on ::1 to go with one on `host`, since some clients try only that address of `localhost`.
+    """Return a socket that listens on `::1`, to complement a server that listens on the IPv4 address `host`.
 
-    Returns None if `host` needs none, if IPv6 is turned off, or if the port is in use there.
+    Some clients resolve `localhost` only to `::1`, and could not connect otherwise. Returns None if `host` is not an
+    IPv4 address that `localhost` reaches, if IPv6 is turned off, or if the port is in use on `::1`.
     """
     if host not in IPV4_LOCALHOST:
         return None

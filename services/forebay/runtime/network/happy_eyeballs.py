@@ -15,7 +15,7 @@ from typing import Any, TypeVar
 ATTEMPT_DELAY = 0.25
 """Seconds after which the next address is tried in parallel."""
 MAX_DEMOTED = 1024
-"""Number of demoted addresses to remember."""
+"""Maximum number of unresponsive addresses that are remembered, so that they are tried last."""
 
 AddressInfo = tuple[Any, ...]
 """One result of `socket.getaddrinfo`: family, type, protocol, canonical name and socket address."""
@@ -37,7 +37,10 @@ def demote(peer: Sequence[Any] | None) -> None:
 async def connect_tcp(
     host: str, port: int, family: int = socket.AF_UNSPEC, prepare: Callable[[socket.socket], None] | None = None
 ) -> socket.socket:
-    """Resolve a host and return `connect_any` of its addresses. Raises `OSError`, or `UnicodeError` for a bad name."""
+    """Resolve a host name, and return a TCP socket connected to whichever of its addresses answers first.
+
+    Raises `OSError`, or `UnicodeError` for an invalid name.
+    """
     found = await asyncio.get_running_loop().getaddrinfo(host, port, family=family, type=socket.SOCK_STREAM)
     return await connect_any(found, prepare)
 
@@ -73,9 +76,10 @@ async def race_addresses(
     attempt: Callable[[AddressInfo], Coroutine[Any, Any, _T]],
     discard: Callable[[_T], None],
 ) -> _T:
-    """Return the result of the first attempt that succeeds, and cancel the others.
+    """Call `attempt` for one address after another, with overlap, and return the first successful result.
 
-    The next attempt starts when one fails, or after `ATTEMPT_DELAY`. `discard` releases a result that came second.
+    The next attempt starts when one fails, or after `ATTEMPT_DELAY`. Once an attempt succeeds, the other attempts are
+    cancelled. If one of them has succeeded too, its result is passed to `discard`, for example to close a socket.
     Raises the first attempt's exception if all fail.
     """
     if len(addresses) == 1:
@@ -106,7 +110,11 @@ def _succeeded(task: asyncio.Task[Any]) -> bool:
 
 
 def _in_order(addresses: Iterable[AddressInfo]) -> list[AddressInfo]:
-    """Alternate between address families, so that a broken one costs a single delay. Demoted addresses come last."""
+    """Return a host's addresses in the order in which to try them.
+
+    IPv4 and IPv6 addresses alternate, so that a broken IP version delays the connection by only one attempt. Addresses
+    that `demote` has recorded as unresponsive come last.
+    """
     families: dict[int, list[AddressInfo]] = {}
     for address in addresses:
         families.setdefault(address[0], []).append(address)

@@ -1,4 +1,4 @@
-"""Finds listeners that would be unreachable in a cluster."""
+"""Finds the listeners in a service's spec that use a loopback address, and so are unreachable from other pods."""
 
 from forebay.api import Violation
 from forebay.api.v1alpha1 import Service

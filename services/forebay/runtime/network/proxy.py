@@ -1,7 +1,8 @@
-"""Decides which outgoing connections ignore `https_proxy` and related variables, and tells each library so.
+"""Makes connections to local and in-cluster destinations bypass the proxy set in `https_proxy` and similar.
 
-A proxy can reach neither this machine's loopback addresses nor the inside of a cluster. For other destinations, each
-library applies the variables, including `no_proxy`. aiohttp and plain sockets do not read them.
+A proxy can reach neither this machine's loopback addresses nor the inside of a cluster. This module therefore provides
+the options that make each client library connect to them directly. For other destinations, each library follows the
+proxy variables itself, including `no_proxy`. aiohttp and raw sockets do not read these variables.
 """
 
 import os
@@ -11,7 +12,10 @@ from pathlib import Path
 from urllib.parse import urlsplit
 
 GRPC_DIRECT = ("grpc.enable_http_proxy", 0)
-"""The channel option for a destination that the caller knows to be a pod."""
+"""The gRPC channel option that bypasses any HTTP proxy.
+
+Use it when the destination is known to be a pod, which a proxy could not reach.
+"""
 
 _GRPC_SCHEME = re.compile(r"^(dns|ipv4|ipv6):(?!\d+$)(//[^/]*/|/)?")
 _CLUSTER_NAME = re.compile(r"[^.]+|.+\..+\.svc|.+\.cluster\.local|[^.]+\.[^.]+-pods")
@@ -33,18 +37,21 @@ def is_direct(destination: str) -> bool:
 
 
 def grpc_proxy_options(target: str) -> list[tuple[str, int]]:
-    """Return the options to add to a gRPC channel."""
+    """Return the gRPC channel options that bypass the HTTP proxy if `target` is local or in the cluster."""
     return [GRPC_DIRECT] if is_direct(target) else []
 
 
 def object_store_proxy_options(url: str) -> dict[str, str]:
-    """Return the client options to add for obstore and deltalake."""
+    """Return the obstore and deltalake options that bypass the HTTP proxy for a local or in-cluster `url`."""
     # They ignore the variables only if they are given a proxy, so they get one that applies to no host.
     return {"proxy_url": url, "proxy_excludes": "*,0.0.0.0/0,::/0"} if is_direct(url) else {}
 
 
 def no_proxy_variables(url: str) -> dict[str, str]:
-    """Return the environment variables to add for another program, such as a JVM."""
+    """Return the `no_proxy` variables that make another program, such as a JVM, reach `url` without a proxy.
+
+    The result is empty unless a proxy is set and `url` is local or in the cluster.
+    """
     from urllib.request import getproxies_environment  # slow to import, and clients do not need it
 
     proxies = getproxies_environment()
@@ -55,7 +62,10 @@ def no_proxy_variables(url: str) -> dict[str, str]:
 
 
 def _service_domains() -> tuple[str, ...]:
-    """Return the suffix of this cluster's Services, which the kubelet puts in a pod's search list."""
+    """Return the DNS suffixes of this cluster's Services, such as `.svc.cluster.local`.
+
+    They are read from the DNS search list that the kubelet gives a pod.
+    """
     try:
         lines = RESOLVER_FILE.read_text(errors="replace").lower().splitlines()
     except OSError:

@@ -1,7 +1,8 @@
-"""Terminates TLS in front of a server on loopback.
+"""A proxy that accepts TLS connections and forwards them to a plaintext server on loopback.
 
-A managed Spill needs this because the Valkey in Forebay's image is built without TLS. It also lets any other image take
-a renewed certificate without a restart.
+It runs in front of the Valkey (Redis) server that Forebay manages for a Spill, because the Valkey in Forebay's image is
+built without TLS. With any other image, the proxy still allows a certificate to be renewed without restarting the
+server.
 """
 
 import asyncio
@@ -14,14 +15,21 @@ from forebay.runtime.security.certificates import CertificateDirectory
 from forebay.runtime.security.tls import listener_context
 
 CHUNK_BYTES = 64 << 10
-"""Also bounds the buffers of a connection, so that many slow readers fit in the memory limit of the container."""
+"""Bytes copied at a time.
+
+It also bounds a connection's buffers, so that many slow readers fit in the container's memory limit.
+"""
 HANDSHAKE_SECONDS = 10.0
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class TlsProxy:
-    """Gives each client its own connection to the server, and closes both together. The server checks passwords."""
+    """A proxy that terminates TLS for a server on the loopback interface.
+
+    Each client connection gets its own connection to the server, and the two close together. Checking passwords is left
+    to the server.
+    """
 
     def __init__(self, certificates: CertificateDirectory, server_port: int) -> None:
         self._certificates = certificates
@@ -65,7 +73,10 @@ class TlsProxy:
 
 
 async def _copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-    """Forward one direction. Closing the writer also ends the other direction, which reads from the same socket."""
+    """Copy bytes from `reader` to `writer` until the connection ends, and then close `writer`.
+
+    Closing it also ends the copy in the opposite direction, because that copy reads from the writer's socket.
+    """
     try:
         while (data := await reader.read(CHUNK_BYTES)) and not writer.is_closing():
             writer.write(data)

@@ -1,1 +1,4 @@
-"""Access to S3, Azure and Google Cloud Storage through obstore. A metadata service is asked only by choice."""
+"""Access to S3, Azure Blob Storage and Google Cloud Storage through the obstore library.
+
+Credentials are requested from a cloud's metadata service only if the user has explicitly configured that.
+"""

@@ -26,11 +26,17 @@ class S3Access:
     secret_key: str = field(repr=False)
     session_token: str = field(default="", repr=False)
     role: roles.Role = field(default=(), repr=False)
-    """If set, the keys come from `current`."""
+    """The environment variables that select an IAM role, or an empty tuple if fixed keys are used.
+
+    With a role, call `current` to get temporary keys.
+    """
 
     @classmethod
     def from_environment(cls, environment: Mapping[str, str]) -> Self:
-        """Read the variables. Raises `ValueError` for an invalid endpoint or role."""
+        """Create the S3 access settings from the standard AWS environment variables.
+
+        Raises `ValueError` for an invalid endpoint or IAM role.
+        """
         if endpoint := endpoint_from_environment(environment):
             _check_endpoint(endpoint)
         region = first_value(environment, *_REGION) or DEFAULT_REGION
@@ -39,20 +45,26 @@ class S3Access:
         return cls(endpoint.rstrip("/"), region, bool(endpoint), key, secret, token, _role(environment))
 
     def current(self) -> Self:
-        """Return the access with keys that are valid now, for clients that cannot renew. Raises `StorageError`."""
+        """Return S3 access settings with fixed keys that are valid now, fetching them for the IAM role if there is one.
+
+        This is for clients that cannot renew keys themselves. Raises `StorageError`.
+        """
         if not self.role:
             return self
         key, secret, token = roles.role_keys(self.role, self.region)
         return replace(self, access_key=key, secret_key=secret, session_token=token, role=())
 
     def bucket_url(self, bucket: str) -> str:
-        """Return the URL to which a slash and an object's key are appended."""
+        """Return the bucket's base URL. An object's URL is this URL, a slash and the object's key."""
         domain = "amazonaws.com.cn" if self.region.startswith("cn-") else "amazonaws.com"
         server = self.endpoint or f"https://s3.{self.region}.{domain}"
         return server.replace("://", f"://{bucket}.", 1) if self.is_virtual_host(bucket) else f"{server}/{bucket}"
 
     def is_virtual_host(self, bucket: str) -> bool:
-        """Return whether the bucket's name goes into the host name. No certificate covers a name with a dot."""
+        """Return whether to use virtual-hosted-style URLs, which have the bucket's name in the host name.
+
+        They are not used if the bucket's name contains a dot, because no TLS certificate would match the host name.
+        """
         host = urlsplit(self.endpoint).hostname or ""
         is_address = ":" in host or host.replace(".", "").isdigit()
         return not (self.path_style or is_address or "." in bucket)
@@ -64,7 +76,10 @@ def endpoint_from_environment(environment: Mapping[str, str]) -> str:
 
 
 def unset_keys(environment: Mapping[str, str]) -> list[str]:
-    """Return the required variables that have no value. A role needs none of them."""
+    """Return the names of the required AWS key variables that are unset or empty.
+
+    The list is empty if an IAM role is selected, because a role needs no fixed keys.
+    """
     return [name for name in KEYS if not first_value(environment, name, roles.SOURCE)]
 
 
@@ -77,7 +92,10 @@ def _role(environment: Mapping[str, str]) -> roles.Role:
 
 
 def first_value(environment: Mapping[str, str], *names: str) -> str:
-    """Return the first value that is set, without the newline that ends a Secret created from a file."""
+    """Return the value of the first of these environment variables that is not blank, or else "".
+
+    Surrounding whitespace is removed, because a Secret that was created from a file often ends with a newline.
+    """
     return next(filter(None, (environment.get(name, "").strip() for name in names)), "")
 
 

@@ -19,9 +19,16 @@ if TYPE_CHECKING:
 Bucket: TypeAlias = "S3Store | AzureStore | GCSStore"
 
 TIMEOUT = 60.0
-"""Seconds for which a connection may be silent."""
+"""Timeout in seconds for connecting to object storage or waiting for its response.
+
+Large requests get additional time.
+"""
 MIN_BYTES_PER_SECOND = 50_000
-"""obstore counts the time for sending a request as silence, so a large one gets more."""
+"""The slowest upload rate for which a request to object storage does not time out.
+
+obstore's timeout for a silent connection also runs while the request is being sent. The timeout is therefore extended
+by the time that the upload would take at this rate.
+"""
 RETRY_DELAYS = (0.5, 1.0, 2.0, 4.0, 8.0, 15.0, 30.0)
 _UNLIMITED = timedelta(days=7)
 
@@ -29,9 +36,10 @@ _UNLIMITED = timedelta(days=7)
 def open_bucket(
     access: S3Access | CloudAccess, bucket: str, retries: int = len(RETRY_DELAYS), request_bytes: int = 0
 ) -> "Bucket":
-    """Return a client that threads can share. Call it within `converted`. Raises `StorageError`.
+    """Return a thread-safe obstore client for a bucket. Raises `StorageError`.
 
-    A `CloudAccess` names its own bucket.
+    Use the client inside `converted`, which translates obstore's exceptions. For Azure and Google Cloud (a
+    `CloudAccess`), `bucket` is ignored, because `access` already names it.
     """
     if isinstance(access, CloudAccess):
         return _open_cloud(access, retries, request_bytes)
@@ -80,7 +88,7 @@ def _open_cloud(access: CloudAccess, retries: int, request_bytes: int) -> "Bucke
 
 
 def request_seconds(request_bytes: int) -> float:
-    """Return the time that a request of some size may take until its answer begins."""
+    """Return the seconds that an object storage request of this size may take until its response begins."""
     return TIMEOUT + request_bytes // MIN_BYTES_PER_SECOND
 
 
@@ -106,7 +114,11 @@ def _retry_config(retries: int) -> "RetryConfig":
 
 
 def confirm_empty_listing(store: "Bucket", prefix: str, action: str) -> None:
-    """Raise `StorageError` if the server answers every path with a page, which obstore takes for an empty listing."""
+    """Check that an empty listing really came from object storage, by requesting an object that cannot exist.
+
+    A web server that answers every path with a page looks like an empty bucket to obstore. Raises `StorageError` if the
+    request succeeds.
+    """
     try:
         with converted(action):
             store.head(f"{prefix}_probe-{uuid4().hex}")

@@ -1,7 +1,8 @@
-"""The endpoint and credentials of Azure Blob Storage and Google Cloud Storage, from environment variables.
+"""Reads the endpoint and credentials of Azure Blob Storage and Google Cloud Storage from the environment.
 
-obstore and deltalake take the same options, and renew tokens themselves. Both ask a metadata service if they get no
-complete credential, so every access here has one, unless the user has chosen Google's metadata server.
+The result is a set of options for the obstore and deltalake libraries, which renew access tokens themselves. Without a
+complete credential, both libraries would fall back to the cloud's metadata service. To prevent that, the options always
+contain a complete credential, unless the user has chosen Google's metadata server.
 """
 
 import base64
@@ -36,17 +37,23 @@ _QUOTED = re.compile(r"""(["'])(.*)\1""", re.DOTALL)
 
 @dataclass(frozen=True)
 class CloudAccess:
-    """What a client needs to reach a container or a bucket. Picklable, for tasks."""
+    """The endpoint and credentials for an Azure container or a Google Cloud Storage bucket.
+
+    It can be pickled, so that it can be sent to Spark tasks.
+    """
 
     uri: str
-    """That of the container or the bucket, without a path."""
+    """The URI of the container or the bucket, without a path."""
     endpoint: str
     config: tuple[tuple[str, str], ...] = field(repr=False)
-    """The options of both libraries, including the secret."""
+    """The configuration options for obstore and deltalake, including the secret."""
 
     @classmethod
     def from_environment(cls, uri: str, environment: Mapping[str, str]) -> Self:
-        """Read the variables, and the key file that they name. Raises `ValueError`, which quotes no secret."""
+        """Create the access settings for `uri` from environment variables, and from the key file that they name.
+
+        Raises `ValueError` for invalid settings, without quoting any secret.
+        """
         environment = _as_meant(environment)
         check_credentials(uri, environment)
         endpoint, config = _azure(uri, environment) if is_azure(uri) else _google(environment)
@@ -54,7 +61,10 @@ class CloudAccess:
 
     @property
     def library_uri(self) -> str:
-        """The URI without Azure's host, because the libraries do not know those of the sovereign clouds."""
+        """The URI to give to obstore and deltalake, which omits the `@host` part of an Azure URI.
+
+        These libraries do not recognize the host names of Azure's sovereign clouds.
+        """
         return self.uri.partition("@")[0]
 
     @property
@@ -69,10 +79,14 @@ class CloudAccess:
 
 
 def local_options(options: Mapping[str, str]) -> dict[str, str]:
-    """Prepare this process for the options of a library, which may come from a Spark driver, and return its own.
+    """Adapt the storage options and environment for using obstore or deltalake in this process.
 
-    - The libraries also read the environment, and take a blank variable for a credential. Those are removed.
-    - Azure's webhook mounts the token at another path in each pod, so this process's path replaces the driver's.
+    Returns the adapted options. There are two adjustments:
+
+    - Blank credential variables are removed from the environment, because the libraries would treat them as
+      credentials.
+    - The path of Azure's workload identity token is replaced with this process's own. The options may come from the
+      Spark driver, and Azure mounts the token at a different path in each pod.
     """
     environment = _as_meant(os.environ)
     for name in (*_AZURE_SECRETS, _GOOGLE_KEY, _GOOGLE_FILE):
@@ -84,7 +98,10 @@ def local_options(options: Mapping[str, str]) -> dict[str, str]:
 
 
 def identity_variables(uri: str) -> dict[str, str]:
-    """Return the variable that selects the workload identity for a URI in object storage."""
+    """Return the environment variable that makes a client log in with its pod's workload identity.
+
+    The variable's name and value depend on the cloud provider that `uri` belongs to.
+    """
     if is_azure(uri):
         return {AZURE_SOURCE: WORKLOAD_IDENTITY}
     return {GOOGLE_SOURCE: WORKLOAD_IDENTITY} if is_google(uri) else {roles.SOURCE: roles.WEB_IDENTITY}
@@ -117,7 +134,11 @@ def check_credentials(uri: str, environment: Mapping[str, str]) -> None:
 
 
 def _as_meant(environment: Mapping[str, str]) -> dict[str, str]:
-    """Remove an editor's byte order mark, and the quotes that `kubectl --from-env-file` keeps. No value has either."""
+    """Return the environment variables with stray characters removed from their values.
+
+    These are byte order marks, surrounding whitespace, and the surrounding quotes that `kubectl --from-env-file` keeps.
+    No valid value contains them.
+    """
     texts = {name: value.removeprefix("\ufeff").strip() for name, value in environment.items()}
     return {name: quoted[2] if (quoted := _QUOTED.fullmatch(text)) else text for name, text in texts.items()}
 
@@ -141,7 +162,11 @@ def _azure(uri: str, environment: Mapping[str, str]) -> tuple[str, dict[str, str
 
 
 def _azure_credential(environment: Mapping[str, str], connection: Mapping[str, str]) -> dict[str, str]:
-    """A key comes first, because deltalake prefers one in the environment to the options that it is given."""
+    """Return the storage options for the Azure credential that the environment variables specify.
+
+    If several credentials are set, an account key takes precedence. deltalake would use an account key in the
+    environment anyway, whatever options it is given.
+    """
     if key := first_value(environment, *_ACCOUNT_KEY) or connection.get("accountkey"):
         try:
             base64.b64decode(key, validate=True)

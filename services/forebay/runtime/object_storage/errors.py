@@ -1,4 +1,4 @@
-"""The errors of object storage, and their remedies."""
+"""Converts the errors of object storage libraries to exceptions whose messages suggest a remedy."""
 
 import re
 from collections.abc import Iterator
@@ -30,13 +30,16 @@ _REMEDIES_BY_TEXT = {
 }
 _CAUSE = re.compile(r'message: "([^"]*)"|InvalidCertificate\(\s*(\w+)|\b(TimedOut)\b')
 _STATUS = re.compile(r"(?:status(?: code)?|\(code): (\d{3})")
-"""The second form is that of a deletion on Azure, which is part of a batch."""
+"""Regular expression that finds the HTTP status in the error message of a storage library.
+
+The alternative `(code: ` is for failed deletions on Azure, which are sent in batches and reported differently.
+"""
 _NO_TOKEN = re.compile("token request|token response|federated token file|pem file|RSA key", re.IGNORECASE)
 _DENIED = (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN)
 
 
 class _Cloud(NamedTuple):
-    """The remedies that differ from those of S3."""
+    """The advice to show for common errors of one cloud provider, where it differs from the advice for S3."""
 
     unreachable: str
     denied: str
@@ -67,7 +70,10 @@ class StorageError(ForebayError, OSError):
 
 @contextmanager
 def converted(action: str) -> Iterator[None]:
-    """Convert obstore's exceptions to `FileNotFoundError` or `StorageError`. The URI in `action` selects remedies."""
+    """Convert the obstore library's exceptions in the block to `FileNotFoundError` or `StorageError`.
+
+    `action` describes the operation, and the URI in it selects the cloud provider's advice.
+    """
     from obstore.exceptions import BaseError
 
     try:
@@ -79,7 +85,10 @@ def converted(action: str) -> Iterator[None]:
 
 
 def delta_problem(text: str, action: str) -> str:
-    """Return the message for an error of deltalake, which can quote a SAS and names no remedy."""
+    """Turn the text of a deltalake error into a message for the user.
+
+    Any Azure shared access signature (SAS) in the text is hidden, and a remedy is added if one is known.
+    """
     text = _without_signature(text)
     if _cloud(action) and ("Error performing" in text or _NO_TOKEN.search(text)):
         error = _describe(text.replace(" ↳ ", ": "), action)  # it breaks a message at each colon
@@ -89,12 +98,18 @@ def delta_problem(text: str, action: str) -> str:
 
 
 def endpoint_remedy(action: str) -> str:
-    """Return the remedy for a server that does not answer as the storage of the URI in `action` would."""
+    """Return advice for the user when the storage endpoint does not respond like an object store.
+
+    `action` describes the failed operation, and the URI in it selects the cloud provider's advice.
+    """
     return cloud.unreachable if (cloud := _cloud(action)) else DEFAULT_REMEDY
 
 
 def _describe(text: str, action: str) -> OSError:
-    """Keep the status and the server's code. The rest of an answer is not shown, because it may quote a key."""
+    """Convert a library's error text to an exception with the HTTP status, the server's code and a remedy.
+
+    The rest of the server's answer is not shown, because it may quote a key.
+    """
     cloud = _cloud(action)
     token_remedy = cloud.no_token if cloud and _NO_TOKEN.search(text) else ""
     if "Not a file, got x-ms-resource-type" in text:  # a directory of Azure's hierarchical namespace

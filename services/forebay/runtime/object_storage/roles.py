@@ -1,4 +1,8 @@
-"""The renewing credentials of a role, from the one source that the user has chosen. There is no default chain."""
+"""Fetches and renews the temporary credentials of an AWS IAM role.
+
+They come only from the source that the user has chosen: a web identity token or a container credentials endpoint. The
+default credential chain of the AWS SDK is not used.
+"""
 
 from functools import cache
 from pathlib import Path
@@ -30,11 +34,14 @@ _EKS_REMEDIES = {
 }
 
 Role = tuple[tuple[str, str], ...]
-"""Those of `VARIABLES` that are set, with their values."""
+"""The settings of an AWS IAM role, as (name, value) pairs of environment variables.
+
+It includes each variable of `VARIABLES` that is set.
+"""
 
 
 def check_role(role: Role) -> None:
-    """Raise `ValueError` unless the variables name a source, and all that it needs."""
+    """Raise `ValueError` unless an IAM role's variables name a credential source and all its required settings."""
     settings = dict(role)
     if (source := settings[SOURCE]) not in REQUIRED:
         raise ValueError(f"invalid {SOURCE} {source!r}: use {' or '.join(REQUIRED)}, or unset it to use fixed keys")
@@ -43,7 +50,10 @@ def check_role(role: Role) -> None:
 
 
 def role_keys(role: Role, region: str) -> tuple[str, str, str]:
-    """Return an access key, a secret key and a token, renewed 15 minutes before they end. Raises `StorageError`."""
+    """Return an IAM role's temporary access key, secret key and session token.
+
+    They are cached, and renewed 15 minutes before they expire. Raises `StorageError`.
+    """
     try:
         from botocore.exceptions import BotoCoreError, ClientError
         from botocore.parsers import ResponseParserError

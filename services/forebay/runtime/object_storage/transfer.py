@@ -17,7 +17,11 @@ MIN_PART_BYTES, MAX_PART_BYTES = 8 * MEBIBYTE, 512 * MEBIBYTE
 
 
 def part_size(expected_bytes: int) -> int:
-    """Return the part size with which an object can grow to twice its expected size, within S3's limits."""
+    """Return the part size for the multipart upload of an object of about `expected_bytes`.
+
+    S3 limits the number of parts, so they are made large enough for an object of twice that size. The result stays
+    within S3's limits on the size of a part.
+    """
     return min(max(MIN_PART_BYTES, (2 * expected_bytes // MAX_PARTS // MEBIBYTE + 1) * MEBIBYTE), MAX_PART_BYTES)
 
 
@@ -42,13 +46,13 @@ class Upload:
             self._writer.write(data)
 
     def complete(self) -> None:
-        """Make the object visible."""
+        """Finish the multipart upload, so that the object appears in the bucket."""
         self._is_open = False
         with converted(self._action):
             self._writer.close()
 
     def abort(self) -> None:
-        """Free the parts, if the server can be reached."""
+        """Abort the multipart upload, so that the server deletes its parts. Errors are ignored."""
         if self._is_open:
             self._is_open = False
             with suppress(OSError), converted(self._action):
@@ -61,7 +65,7 @@ def open_object(store: "Bucket", key: str, size: int, bucket_uri: str) -> io.Buf
 
 
 class RangeReader(io.RawIOBase):
-    """An object of a known size, with one request for each read."""
+    """A seekable, read-only file for an object in a bucket. Each read downloads its bytes with one range request."""
 
     def __init__(self, store: "Bucket", key: str, size: int, bucket_uri: str) -> None:
         self._store = store

@@ -17,9 +17,16 @@ REFLECTION = "grpc.reflection.v1alpha.ServerReflection"
 CONFIG = "forebay.config.v1.ConfigService"
 APPLY = f"{CONFIG}/Apply"
 OPERATOR_ONLY = (APPLY, f"{CONFIG}/Plan")
-"""Plan is restricted too: it reveals whether a guessed Secret value is the configured one."""
+"""The gRPC methods that no access rule can allow: Apply and Plan of the configuration service.
+
+Only the operator and trusted local callers may call them. Plan changes nothing, but its answer would reveal whether a
+guessed Secret value is the configured one.
+"""
 USER_DOMAIN = ".user.forebay"
-"""Ends the names that the operator issues to StoreUsers, also of other namespaces. No rule admits them."""
+"""Suffix of the names in the client certificates that the operator issues for StoreUser resources.
+
+Access rules never admit a caller with such a name, whichever namespace its StoreUser is in.
+"""
 
 
 @dataclass(frozen=True)
@@ -37,16 +44,20 @@ class Caller:
 
 
 def is_unlisted_client(principal: str, namespace: str, clients: Collection[str]) -> bool:
-    """Return whether a name is one that the operator issues for `spec.clients`, but not for these clients.
+    """Return whether a certificate name is that of a client in `namespace` which `clients` does not list.
 
-    Those of Shovels and jobs have a further label.
+    This concerns only names of the form that the operator issues for the entries of `spec.clients`. The client
+    `kubectl` never counts as unlisted. Neither do Shovels and jobs, whose certificate names have one more DNS label.
     """
     client, _, domain = principal.partition(".")
     return domain == namespace + CLIENT_DOMAIN and client != KUBECTL and client not in clients
 
 
 def allows(rule: "AccessRule", caller: Caller, method: str) -> bool:
-    """Return whether an expanded rule allows the caller to call `method`, given as `package.Service/Method`."""
+    """Return whether an access rule lets the caller call `method`, given as `package.Service/Method`.
+
+    Shorthands in the rule must already be expanded.
+    """
     return applies_to(rule, caller) and bool(granted(rule.methods, method))
 
 
@@ -56,31 +67,47 @@ def applies_to(rule: "AccessRule", caller: Caller) -> bool:
 
 
 class Authorizer:
-    """Allows or denies each call.
+    """Decides whether a caller may call a gRPC method, based on the service's access rules.
 
-    Health checks are always allowed. Without TLS there are no principals: a local caller may call everything, and a
-    remote one what the rules allow to `*`. With TLS the rules decide, and an empty list allows every certificate from
-    our CA. Apply and Plan are limited to `operator` and to local callers without TLS. A caller that has any rule may
-    use reflection.
+    - Health checks are always allowed.
+    - A caller with TLS is identified by its certificate, and may call what the rules allow to it. If there are no
+      rules, every certificate from our CA is allowed. Unlisted clients and unknown users are refused in either case.
+    - A caller without TLS has no identity. If it is on this machine, it may call everything. Otherwise it may call what
+      the rules allow to the principal `*`. `trusts_loopback` and `requires_login` can make such callers log in instead.
+    - The configuration methods Apply and Plan are limited to the operator and to local callers without TLS.
+    - Server reflection needs no rule of its own: it is enough that some rule matches the caller.
     """
 
     def __init__(
         self, rules: Callable[[], Sequence["AccessRule"]], operator: str = "", watched: Collection[str] = ()
     ) -> None:
-        """`rules` is evaluated on every call, so changes apply immediately.
+        """Create an authorizer. `rules` returns the access rules, and is called for each gRPC call.
 
-        `operator` is a glob of certificate names. The operator may always call ConfigService and the `watched` methods.
+        Changes to the rules therefore apply immediately. `operator` is a glob that matches the operator's certificate
+        name. The operator may always call ConfigService, and the status methods listed in `watched`.
         """
         self.proxy = ""
-        """Certificate name of the pods that may forward calls in the name of their callers."""
+        """Certificate name of the pods that are trusted to forward a client's call and state who that client is."""
         self.admits: Callable[[Caller, str], bool] = lambda caller, method: False
-        """Lets a service admit or refuse (by raising) its own users. False leaves the decision to the rules."""
+        """A function through which a service authorizes its own users.
+
+        It returns True to allow a call, raises to refuse it, or returns False to let the access rules decide.
+        """
         self.is_unlisted: Callable[[str], bool] = lambda name: False
-        """Whether a certificate name belongs to a client that the service does not list. No rule admits it."""
+        """A function that says whether a certificate name belongs to a client missing from `spec.clients`.
+
+        Such a client is refused, whatever the access rules say.
+        """
         self.requires_login = False
-        """Whether the rules admit no remote caller without TLS."""
+        """Whether callers on other machines must log in with a password if they connect without TLS.
+
+        The access rules then admit no such caller.
+        """
         self.trusts_loopback = True
-        """If false, callers without TLS must log in on loopback too. Only those on a Unix socket need not."""
+        """Whether callers that connect over loopback without TLS are trusted without a login.
+
+        If false, they must log in, and only callers on a Unix socket are trusted.
+        """
         self._rules = rules
         self._operator = operator
         self._watched = watched
@@ -131,7 +158,10 @@ class Authorizer:
             )
 
     def allowed(self, caller: Caller, method: str, service: str) -> bool:
-        """Return whether the rules allow a call. An empty list allows all but the operator-only methods."""
+        """Return whether the service's access rules allow the caller to call a gRPC method.
+
+        If there are no rules, every method is allowed except those reserved for the operator.
+        """
         if (service == CONFIG or method in self._watched) and self.is_operator(caller):
             return True
         if method in OPERATOR_ONLY:
@@ -142,7 +172,11 @@ class Authorizer:
         return not rules or any(allows(rule, caller, method) for rule in rules)
 
     def denied_parts(self, caller: Caller, method: str) -> frozenset[str]:
-        """Return the parts of a method that the caller may not use. The method's handler has to refuse them."""
+        """Return the operations within a gRPC method that the access rules do not allow to this caller.
+
+        Some methods offer several operations, which rules can allow separately. The method's handler must refuse the
+        returned ones.
+        """
         rules = self._rules()
         if not rules or self._is_trusted(caller):
             return frozenset()

@@ -14,9 +14,12 @@ from forebay.util.library_log import LibraryLogger
 
 CHAIN, KEY, AUTHORITIES = "tls.crt", "tls.key", "ca.crt"
 EXTERNAL = "external.pem"
-"""An optional second chain and its key, which a server presents to clients that ask for one of its names."""
+"""Name of an optional file with a second certificate chain and its key.
+
+A server presents that chain to clients that ask for one of its names.
+"""
 KEY_MISMATCH = {"KEY_VALUES_MISMATCH", "KEY_TYPE_MISMATCH", "NO_CERTIFICATE_ASSIGNED"}
-"""OpenSSL's reasons for a key that belongs to another certificate."""
+"""The OpenSSL error reasons which mean that a private key does not match its certificate."""
 DER_SEQUENCE, DER_UTC_TIME = 0x30, 0x17
 DER_EXTENSIONS, DER_DNS_NAME = 0xA3, 0x82
 SUBJECT_ALT_NAME = bytes.fromhex("551d11")
@@ -81,7 +84,10 @@ def _read(directory: Path) -> list[bytes]:
 
 
 def _validate(directory: Path, authorities: bytes) -> None:
-    """Parse the files with the standard library, so that clients need no other cryptography package."""
+    """Check that the certificate chain, its key and the CA certificates can be loaded.
+
+    This uses Python's `ssl` module, so that clients need no other cryptography package.
+    """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.set_ciphers("DEFAULT:@SECLEVEL=0")  # This context never connects; gRPC applies its own policy.
     context.load_cert_chain(directory / CHAIN, directory / KEY, password="")
@@ -154,13 +160,17 @@ class CertificateDirectory:
         self._stamp = self._fingerprint()
         self.current = self._load()
         self.external = _load_external(directory)
-        """The content of `external.pem`, if any. `current` becomes another object when this changes."""
+        """The contents of the optional file `external.pem`: a second server certificate chain and its key.
+
+        When the file changes, `current` is also replaced with a new object, so that code which watches `current`
+        notices.
+        """
         self.problem = ""
-        """The reason that the newest files were rejected; empty if they are in use."""
+        """The reason why the latest certificate files could not be loaded; empty if they were loaded."""
 
     @property
     def expires(self) -> datetime:
-        """When the first of the certificates that a server presents expires."""
+        """The earliest expiry time of the server's certificates: its main one, and the one in `external.pem` if any."""
         return min(self.current.expires, expiry_of(self.external)) if self.external else self.current.expires
 
     def refresh(self) -> bool:
@@ -204,7 +214,10 @@ class CertificateDirectory:
 
 
 class AuthorityDirectory(CertificateDirectory):
-    """The directory of a client that logs in with a password, and so needs only `ca.crt`."""
+    """A certificate directory that needs to contain only the trusted CAs (`ca.crt`).
+
+    This is enough for a client that logs in with a password, because it needs no certificate of its own.
+    """
 
     def _load(self) -> Certificates:
         if (self.path / CHAIN).exists():

@@ -15,7 +15,7 @@ CACHED = 4096
 
 
 class PeerCertificate(NamedTuple):
-    """The parts of a client's certificate chain that can stop being valid."""
+    """A connected client's certificate chain and expiry time, kept to check later whether it is still valid."""
 
     expires: float
     """Expiry of the client's own certificate, in Unix time."""
@@ -24,7 +24,10 @@ class PeerCertificate(NamedTuple):
 
 @lru_cache(CACHED)
 def parse_peer_certificate(pem: bytes) -> PeerCertificate | None:
-    """Parse a chain that has passed the TLS handshake. Returns None if only the TLS library can read it."""
+    """Parse the PEM certificate chain of a client that has passed the TLS handshake.
+
+    Returns None if the chain cannot be parsed here, although the TLS library accepted it.
+    """
     try:
         chain = tuple(dict.fromkeys(_load(pem)))
     except ValueError:
@@ -33,7 +36,10 @@ def parse_peer_certificate(pem: bytes) -> PeerCertificate | None:
 
 
 class CertificateChecker:
-    """Rejects certificates that have expired, or whose CA has been removed from a file since the service started."""
+    """Checks whether the certificate of an already connected client is still valid.
+
+    It rejects a certificate that has expired, or whose CA has been removed from the CA file since the service started.
+    """
 
     def __init__(self, authorities: Path | None) -> None:
         self._path = authorities
@@ -58,7 +64,10 @@ class CertificateChecker:
         self._distrusted.cache_clear()
 
     def check(self, certificate: PeerCertificate) -> None:
-        """Raise `UnavailableError` for an expired or distrusted certificate: the client may already have a new one."""
+        """Raise `UnavailableError` if a client's certificate has expired, or if its CA is no longer trusted.
+
+        This error makes the client retry, which helps if it already has a new certificate to reconnect with.
+        """
         if certificate.expires < time.time():
             problem = "the client certificate has expired: reconnect with a renewed one"
             raise UnavailableError(problem, reason="CERTIFICATE_EXPIRED", retry_after=1.0)
@@ -94,7 +103,7 @@ def der_certificates(pem: bytes) -> frozenset[bytes]:
     """Convert PEM certificates to DER. Raises `ValueError`."""
     from cryptography.hazmat.primitives.serialization import Encoding
 
-    return frozenset(each.public_bytes(Encoding.DER) for each in _load(pem))
+    return frozenset(cert.public_bytes(Encoding.DER) for cert in _load(pem))
 
 
 def _load(pem: bytes) -> "list[Certificate]":

@@ -21,9 +21,10 @@ from forebay.util.private_file import PrivateFile
 
 
 def server_credentials(directory: CertificateDirectory, *, verify_clients: bool = True) -> grpc.ServerCredentials:
-    """Return credentials that pick up renewed files without a restart. Each listener needs its own.
+    """Return gRPC server credentials that use renewed certificate files without a restart.
 
-    gRPC checks for new files at every handshake, from its own threads.
+    gRPC checks for new files at every TLS handshake, from its own threads. Do not share the result between listeners:
+    each needs its own credentials object.
     """
     served = directory.current
 
@@ -43,9 +44,10 @@ def server_credentials(directory: CertificateDirectory, *, verify_clients: bool 
 
 
 def server_configuration(certificates: Certificates, external: bytes = b"") -> grpc.ServerCertificateConfiguration:
-    """Convert certificates to a gRPC server configuration.
+    """Convert a server's certificates to gRPC's TLS configuration.
 
-    gRPC presents the first certificate that has the name for which a client asks, or else the very first.
+    `external` is an optional second certificate chain with its key. gRPC presents the first certificate that matches
+    the host name which the client asks for (SNI). If none matches, it presents the main certificate.
     """
     pairs = [(certificates.key, certificates.chain)]
     if external:
@@ -54,7 +56,11 @@ def server_configuration(certificates: Certificates, external: bytes = b"") -> g
 
 
 def select_by_name(context: ssl.SSLContext, chain: bytes, other: ssl.SSLContext, other_chain: bytes) -> None:
-    """Make a server choose between two certificates as gRPC does. Both contexts must verify clients alike."""
+    """Make a TLS server choose its certificate by the host name that a client asks for (SNI), as gRPC does.
+
+    The server switches from `context` to `other` if the name matches `other_chain` but not `chain`. Both contexts must
+    have the same settings for verifying clients.
+    """
     names = dns_names(chain)
     other_names = dns_names(other_chain)
 
@@ -71,9 +77,10 @@ def channel_credentials(certificates: Certificates) -> grpc.ChannelCredentials:
 
 
 def machine_credentials() -> grpc.ChannelCredentials:
-    """Return gRPC client credentials that trust the same CAs as Python's `ssl`, unless gRPC's variable names others.
+    """Return gRPC client credentials that trust the machine's CAs, as Python's `ssl` module does.
 
-    gRPC's default is a list in its own package, which lacks a company's CAs. It applies if the machine has none.
+    By default, gRPC trusts a CA list that is bundled with it, which lacks a company's own CAs. That list is still used
+    if the machine has no CAs. If `GRPC_DEFAULT_SSL_ROOTS_FILE_PATH` is set, the CAs in that file are used instead.
     """
     if os.environ.get("GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"):
         return grpc.ssl_channel_credentials()
@@ -110,7 +117,10 @@ def verify_clients(context: ssl.SSLContext, *, required: bool) -> None:
 
 
 class SocketTls:
-    """Provides the TLS context for plain sockets, with the newest certificates of a directory."""
+    """Provides the `ssl.SSLContext` for connections that do not use gRPC.
+
+    The context is rebuilt when the certificate files in the directory change.
+    """
 
     def __init__(self, directory: CertificateDirectory, *, server: bool) -> None:
         self._directory = directory
@@ -118,7 +128,10 @@ class SocketTls:
         self._cached: tuple[Certificates, ssl.SSLContext] | None = None
 
     def context(self) -> ssl.SSLContext:
-        """Return a context that verifies the other side. Raises `OSError` if the files have become unusable."""
+        """Return a TLS context with the newest certificates, which verifies the other side's certificate.
+
+        Raises `OSError` if the certificate files have become unusable.
+        """
         self._directory.refresh()
         current, directory = self._directory.current, self._directory.path
         if self._cached is None or self._cached[0] is not current:
