@@ -28,7 +28,7 @@ from forebay.util.qualified_names import SEPARATOR, qualify, split
 
 @dataclass(frozen=True)
 class ShovelEnvironment:
-    """Settings that come from the hosting process, not from the configuration."""
+    """Settings that a shovel gets from the process that runs it: how to find services, and its TLS certificate."""
 
     address: Callable[[Service, int | None], str]
     """Returns the gRPC address of a service, or of one of its replicas."""
@@ -38,26 +38,37 @@ class ShovelEnvironment:
 
 @dataclass(frozen=True)
 class ResolvedEndpoint:
-    """An endpoint with everything that is needed to connect to it."""
+    """A shovel's source or destination, together with the address and certificate for connecting to it."""
 
     spec: Endpoint
     address: str
     certificate: Mapping[str, Secret] = field(default_factory=dict, repr=False)
-    """The files of its own client certificate; empty if the shovel's is used."""
+    """The files of a client certificate that is used only for this source or destination, by file name.
+
+    It is empty if the shovel connects with its default certificate.
+    """
 
 
 @dataclass
 class Selection(BaseSelection[Shovel]):
-    """The resource of one shovel."""
+    """A shovel's resource and its resolved endpoints, as selected from a configuration document."""
 
     endpoints: dict[str, ResolvedEndpoint] = field(default_factory=dict)
-    """By field in the spec; empty if the resource is invalid."""
+    """The shovel's source and destinations with their connection details.
+
+    Each key is a field name of the Shovel's spec, such as `source`. The dict is empty if the Shovel resource is
+    invalid.
+    """
 
 
 def select(document: ConfigDocument, identity: NamespacedName, environment: ShovelEnvironment) -> Selection:
-    """Select a shovel's resource. The results omit all others: the services at its ends validate themselves."""
+    """Find and validate this shovel's resource in a configuration document, and resolve its endpoints.
+
+    No validation results are reported for the document's other resources, because the source and destination services
+    validate those themselves.
+    """
     selection, readings = Selection(document), read_objects(document.manifests)
-    own = [_allow_pause(each) for each in readings if each.identity == ("Shovel", *identity)]
+    own = [_allow_pause(reading) for reading in readings if reading.identity == ("Shovel", *identity)]
 
     def resolve(shovel: Shovel, role: str, endpoint: Endpoint) -> ResolvedEndpoint:
         endpoint = _in_virtual_host(endpoint, shovel.spec.source.virtual_host)
@@ -71,7 +82,7 @@ def select(document: ConfigDocument, identity: NamespacedName, environment: Shov
     def accept(shovel: Shovel) -> None:
         _check_targets(shovel)
         _check_loop(shovel, readings)
-        selection.endpoints = {role: resolve(shovel, role, each) for role, each in shovel.spec.endpoints().items()}
+        selection.endpoints = {role: resolve(shovel, role, end) for role, end in shovel.spec.endpoints().items()}
 
     selection.read(own, Shovel, identity, accept)
     if not selection.endpoints:
@@ -80,15 +91,21 @@ def select(document: ConfigDocument, identity: NamespacedName, environment: Shov
 
 
 def _allow_pause(reading: ParsedManifest) -> ParsedManifest:
-    """Ignore the missing endpoints of a paused shovel, which calls none of them."""
+    """Accept a paused Shovel even if its source or destination service does not exist.
+
+    The validation errors about those services are removed, because a paused Shovel does not connect to them.
+    """
     if isinstance(reading.resource, Shovel) and reading.resource.spec.pause:
         references = {f"spec.{path}.name" for path in Shovel.parents}
-        reading.violations = [each for each in reading.violations if each.field not in references]
+        reading.violations = [found for found in reading.violations if found.field not in references]
     return reading
 
 
 def _in_virtual_host(endpoint: Endpoint, host: str) -> Endpoint:
-    """Qualify the exchange or queue of a Store destination, unless it names its virtual host."""
+    """Return an endpoint whose exchange and queue names are prefixed with the virtual host `host`.
+
+    Names that already include a virtual host are kept. Only Store destinations are changed.
+    """
     if not isinstance(endpoint, StoreDestination):
         return endpoint
     names = {"exchange": endpoint.exchange, "queue": endpoint.queue}
@@ -117,7 +134,7 @@ def _resolve(
 
 def _resource(readings: Sequence[ParsedManifest], endpoint: Endpoint, namespace: str) -> Resource | None:
     wanted = endpoint.kind, namespace, endpoint.name
-    return next((each.resource for each in readings if each.identity == wanted), None)
+    return next((reading.resource for reading in readings if reading.identity == wanted), None)
 
 
 def _certificate(remote: RemoteStore, namespace: str, document: ConfigDocument, path: str) -> dict[str, Secret]:
@@ -128,7 +145,10 @@ def _certificate(remote: RemoteStore, namespace: str, document: ConfigDocument, 
 
 
 def _check_targets(shovel: Shovel) -> None:
-    """Raise `FieldError` for a name that its service refuses, which would make every message seem undeliverable."""
+    """Raise `FieldError` if the shovel's spec has an invalid queue name, Router thread name or conduit URI.
+
+    Without this check, the service would refuse the name at run time, and every message would seem undeliverable.
+    """
     source, destination = shovel.spec.source, shovel.spec.destination
     for path, store in (("spec.destination.store", destination.store), ("spec.deadLetter", shovel.spec.dead_letter)):
         if store and store.queue and not split(store.queue)[1]:
@@ -159,7 +179,7 @@ def _check_uri(path: str, uri: str) -> None:
 
 
 def _check_loop(shovel: Shovel, readings: Sequence[ParsedManifest]) -> None:
-    """Raise `FieldError` if every message would certainly come back to the source."""
+    """Raise `FieldError` if the shovel's destination certainly leads back to its source, which would form a loop."""
     source, destination = shovel.spec.source.endpoint, shovel.spec.destination.endpoint
     match source, destination:
         case StoreSource(), StoreDestination():

@@ -1,4 +1,4 @@
-"""Publishes undeliverable messages beside the others, so that a blocked dead-letter destination stops nothing else."""
+"""Publishes undeliverable messages in a separate task, so that a blocked dead-letter destination stops nothing else."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -14,14 +14,18 @@ SLOW_SECONDS = 2.0
 """Time without a confirm after which the dead-letter destination counts as blocked."""
 CHECK_SECONDS = 0.2
 REREAD_MESSAGES_PER_SECOND, REREAD_BYTES_PER_SECOND = 2000, 4 << 20
-"""Average rates at which skipped messages are read again, which delays all others."""
+"""Maximum average rate at which the source redelivers undeliverable messages that did not fit in memory.
+
+It is limited because reading them again delays other messages.
+"""
 
 
 class DeadLetters:
-    """The undeliverable messages of one connection to the source, which stay unacknowledged there.
+    """Publishes a shovel's undeliverable messages to its dead-letter destination.
 
-    About one batch of them is kept in memory. Further ones are skipped if the source can deliver them again, and
-    otherwise make the shovel wait.
+    The messages stay unacknowledged at the source until that destination has confirmed them. About one batch of them is
+    kept in memory. When memory is full, further ones are skipped if the source can redeliver them later. Otherwise the
+    shovel waits. Each connection to the source has its own instance.
     """
 
     def __init__(
@@ -41,15 +45,22 @@ class DeadLetters:
         self._clock = clock
         self._queued: list[Envelope] = []
         self._count = self._bytes = 0
-        """Of the dead letters that are queued or being delivered."""
+        """The number (`_count`) and total size (`_bytes`) of the dead letters that are queued or being sent."""
         self._skipped = self._skipped_bytes = 0
         self._added = asyncio.Event()
         self._confirmed = asyncio.Event()
         self.busy_since: float | None = None
-        """When the oldest dead letter was added, or one was last confirmed; None if there is none."""
+        """The time since which dead letters have been waiting without progress, or None if none are waiting.
+
+        It is reset whenever the dead-letter destination confirms some of them.
+        """
 
     async def add(self, undeliverable: Sequence[tuple[Envelope, str]]) -> None:
-        """Take over messages. Wait until they are confirmed if the source needs its acknowledgements in order."""
+        """Queue undeliverable messages for the dead-letter destination.
+
+        Some sources can acknowledge messages only in order. For such a source, this method also waits until the
+        dead-letter destination has confirmed the messages.
+        """
         source = self._source
         self._progress.dead_letters_waiting += len(undeliverable)
         source.hold(len(undeliverable))
@@ -79,7 +90,11 @@ class DeadLetters:
         await self._wait(lambda: not self._count, give_up=True)
 
     async def wait_for_reread(self, previous: float) -> None:
-        """Return once skipped messages should be delivered again. `previous` is when that last happened."""
+        """Wait until the shovel should read skipped dead letters from its source again.
+
+        Undeliverable messages are skipped when they do not fit into memory. They stay unacknowledged, so the source can
+        redeliver them. `previous` is the time of the last such redelivery.
+        """
         while True:
             await self._clock.sleep(CHECK_SECONDS if self._skipped else SLOW_SECONDS)
             cost = self._skipped / REREAD_MESSAGES_PER_SECOND + self._skipped_bytes / REREAD_BYTES_PER_SECOND
@@ -94,7 +109,10 @@ class DeadLetters:
         return self._count < BATCH_MESSAGES and self._bytes < BATCH_BYTES
 
     async def _wait(self, condition: Callable[[], bool], *, give_up: bool) -> bool:
-        """Wait for a condition. With `give_up`, return False instead while the destination is blocked."""
+        """Wait until `condition` holds, and return True.
+
+        With `give_up`, return False early if the dead-letter destination is failing or slow.
+        """
         while not condition():
             is_slow = self.busy_since is not None and self._clock.monotonic() - self.busy_since > SLOW_SECONDS
             if give_up and (is_slow or self._sender.health.problem):

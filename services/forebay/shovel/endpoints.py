@@ -12,11 +12,18 @@ from forebay.pb.store.v1.store_pb2 import Message
 from forebay.runtime.errors import ForebayError
 
 BATCH_MESSAGES = 1024
-"""At most two batches are confirmed and not acknowledged. A Store must remember that many unrelated numbers."""
+"""Maximum number of messages in a batch.
+
+Up to two batches can be confirmed by the destination but not yet acknowledged at the source, and so may be sent again.
+To deduplicate them, a destination Store must be able to remember that many separate sequence numbers.
+"""
 BATCH_BYTES = 1 << 20
-"""Size at which a batch is complete. Its last message may exceed it."""
+"""Size in bytes at which no more messages are added to a batch. The last message may take the batch over it."""
 FIRST_HOP = Message(headers={HOPS_HEADER: "1"}).SerializeToString()
-"""Appended to a serialized message that has not passed a Shovel before."""
+"""Encoded header that sets the hop count to 1.
+
+It is appended to a serialized message that has not passed a Shovel before.
+"""
 
 
 class EndpointError(ForebayError):
@@ -24,51 +31,76 @@ class EndpointError(ForebayError):
 
 
 class ReconnectingError(EndpointError):
-    """A source has lost its connection, and must stay open because it restores that without redeliveries."""
+    """A shovel's source has lost its connection, and is reconnecting by itself.
+
+    The shovel must keep the source open, so that it can resume without redelivering messages.
+    """
 
 
 class Location(NamedTuple):
-    """How to connect to a service."""
+    """The address of a service, and the directory with the TLS certificates for connecting to it."""
 
     address: str
     tls: Path | None
 
 
 class Stream(NamedTuple):
-    """A sequence of numbered messages, within which a Store can deduplicate."""
+    """A named sequence of numbered messages from a shovel's source.
+
+    A destination Store uses the name and the numbers to recognize duplicates.
+    """
 
     name: str
-    """Never the same for two messages that have the same number."""
+    """The name of this message sequence. The name and a sequence number together identify exactly one message."""
     ordered: bool
-    """Whether a message with a lower number than an earlier one is always a redelivery."""
+    """Whether new messages always have increasing sequence numbers.
+
+    If so, a message with a lower number than an earlier one must be a redelivery.
+    """
 
 
 class Expiry(NamedTuple):
-    """The end of a message's life, on the shovel's monotonic clock."""
+    """The times at which a message expires, on the shovel's monotonic clock."""
 
     at: float
-    """When the shorter of its own TTL and that of its queue ends."""
+    """Time at which the message expires, by the shortest TTL that applies to it: its own or its queue's.
+
+    A TTL of 0 counts as one second.
+    """
     deadline: float | None
-    """When its own TTL ends, which travels with it: minus infinity for a TTL of 0, and None if it has none."""
+    """The time at which the message's own TTL runs out, ignoring the queue's TTL.
+
+    The shovel passes the remaining time on to the destination. The value is minus infinity for a TTL of 0, and None for
+    a message without a TTL.
+    """
 
 
 class Envelope(NamedTuple):
     """A message on its way through the shovel."""
 
     content: bytes
-    """A serialized `Message` without an address and TTL, which a Store destination forwards without parsing it."""
+    """The serialized protobuf `Message`, without its routing key and TTL.
+
+    A Store destination forwards these bytes without parsing them.
+    """
     address: str
-    """The message's own address."""
+    """The routing key that the message has at the source."""
     stream: Stream
     number: int
     receipt: Any
-    """What the source needs to acknowledge it."""
+    """Source-specific handle that is needed to acknowledge the message."""
     publisher: str = ""
-    """The name under which it was published to the source, if that is a Store."""
+    """The name of the publisher that originally sent the message. It is set only if the shovel's source is a Store."""
     fields: dict[str, FieldValue] | None = None
-    """The typed fields of a router message, which `message.headers` has as text."""
+    """For a message from a Router, its header fields with their original types.
+
+    `message.headers` has the same fields, converted to text.
+    """
     hops: int = 0
-    """Number of Shovels that it has passed before. Its header includes this one."""
+    """Number of Shovels that the message had passed before it reached this Shovel.
+
+    The message's hop-count header is one higher, because it already includes this Shovel.
+    """
     expiry: Expiry | None = None
 
     @property
@@ -78,36 +110,42 @@ class Envelope(NamedTuple):
 
 
 def size_of(batch: Sequence[Envelope]) -> int:
-    """Return the bytes of some messages."""
+    """Return the total size of the messages in bytes."""
     return sum([len(envelope.content) for envelope in batch])
 
 
 def parse_hops(header: str) -> int:
-    """Return the count in a hops header; 0 for anything that a Shovel has not written."""
+    """Parse the header that counts how many Shovels a message has passed. Return 0 if it is not a valid count."""
     return int(header) if len(header) < 10 and header.isascii() and header.isdigit() else 0
 
 
 @dataclass
 class Outcome:
-    """The result of one attempt to deliver a batch. Messages that are in neither list are confirmed."""
+    """The result of one attempt to deliver a message batch to a shovel's destination.
+
+    A message counts as confirmed unless it is listed in `retry` or `undeliverable`.
+    """
 
     retry: list[Envelope] = field(default_factory=list)
-    """Messages to send again, in order."""
+    """The messages that the destination did not confirm and that must be sent again, in order."""
     problem: str = ""
-    """Why they were not delivered; empty if they can be sent at once."""
+    """The reason why the messages in `retry` were not delivered. If it is empty, they can be resent without a delay."""
     undeliverable: list[tuple[Envelope, str]] = field(default_factory=list)
-    """Messages that the destination will not take, with the reasons."""
+    """The messages that the destination refuses to accept, each with the reason."""
     duplicates: int = 0
     """Number of confirmed messages that the destination already had."""
 
 
 class Source(Protocol):
-    """A connection to a source. After a `ForebayError` it is closed, and unacknowledged messages are redelivered."""
+    """The interface of a connection from which a shovel reads messages.
+
+    After a `ForebayError`, the shovel closes the connection, and the source redelivers the unacknowledged messages.
+    """
 
     cumulative: bool = False
-    """Whether an acknowledgement includes all earlier messages."""
+    """Whether acknowledging a message also acknowledges all earlier messages from this source."""
     redelivers: bool = False
-    """Whether closing the connection only makes it deliver the unacknowledged messages again, unnoticed by others."""
+    """Whether the shovel may safely reconnect to this source in order to get its unacknowledged messages again."""
 
     async def read(self) -> list[Envelope]:
         """Wait for messages, and return them in order."""
@@ -118,11 +156,17 @@ class Source(Protocol):
         ...
 
     def expire(self, batch: Sequence[Envelope]) -> None:
-        """Give up messages whose `expiry` has passed. A source without TTLs has none."""
+        """Tell the source that the messages in `batch` expired in the shovel, and will not be delivered.
+
+        A source that has no TTLs does nothing.
+        """
         return
 
     def hold(self, count: int) -> None:
-        """Keep delivering although `count` more messages stay unacknowledged; negative when they no longer do."""
+        """Let the source send `count` extra messages, because the shovel is keeping that many unacknowledged.
+
+        This raises the source's prefetch limit. A negative `count` lowers it again.
+        """
         return
 
     async def backlog(self) -> int:
@@ -131,7 +175,10 @@ class Source(Protocol):
 
 
 class Destination(Protocol):
-    """A connection to a destination. After a `ForebayError` it is closed, and the whole batch is sent again."""
+    """The interface of a connection to which a shovel sends messages.
+
+    After a `ForebayError`, the shovel closes the connection, and sends the whole batch again on a new one.
+    """
 
     async def send(self, batch: Sequence[Envelope], on_blocked: Callable[[str], None]) -> Outcome:
         """Try to deliver messages in order. `on_blocked` reports why the attempt is waiting, if that is known."""
@@ -140,14 +187,20 @@ class Destination(Protocol):
 
 @runtime_checkable
 class GradualDestination(Protocol):
-    """A destination that confirms the messages of one `send` one by one, and would not recognize their repeats."""
+    """A shovel destination that confirms the messages of a batch one by one, and cannot deduplicate resent ones."""
 
     def withdraw(self) -> None:
-        """Take back the messages of the current `send` that no receiver has yet. It then returns them for a retry."""
+        """Cancel those messages of the current `send` call that have not reached a receiver yet.
+
+        `send` then returns them as messages to retry.
+        """
         ...
 
     def abandon(self) -> Sequence[Envelope]:
-        """Stop waiting for the messages of a cancelled `send`, and return those that are confirmed."""
+        """After a `send` call was cancelled, return the messages of its batch that the destination has confirmed.
+
+        The remaining messages are no longer waited for.
+        """
         ...
 
 

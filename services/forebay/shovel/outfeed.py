@@ -1,4 +1,4 @@
-"""An Outfeed as a destination."""
+"""Lets a shovel deliver messages to an Outfeed service, as Usenet articles."""
 
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
@@ -12,13 +12,20 @@ SETTINGS = OfferSettings(retry_timeout=0)
 
 
 class ArticleWriter:
-    """Offers message bodies as articles. One that no peer wants counts as delivered: the Outfeed has filtered it."""
+    """A shovel destination that sends each message body to an Outfeed as a Usenet article.
+
+    An article that none of the Outfeed's peers wants counts as delivered, because the Outfeed has filtered it out on
+    purpose.
+    """
 
     def __init__(self, client: OutfeedClient) -> None:
         self._client = client
 
     async def send(self, batch: Sequence[Envelope], on_blocked: Callable[[str], None]) -> Outcome:
-        """See `Destination`."""
+        """Offer the body of each message in `batch` to the Outfeed as a news article.
+
+        The result lists the messages that were rejected, and those that must be retried.
+        """
         outcome = Outcome()
         try:
             async for verdict in self._client.offer((envelope.message.body for envelope in batch), SETTINGS):

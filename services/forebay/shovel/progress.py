@@ -9,7 +9,10 @@ from forebay.runtime.monitoring.throttled_log import ThrottledLog
 
 MAX_PROBLEM_LENGTH = 1000
 MAX_MARKS = 10_000
-"""Polls that the lag is computed from. Later ones are skipped, which can only understate it."""
+"""Maximum number of measurements of the source's backlog that a shovel remembers to compute its lag.
+
+At this limit, new measurements are discarded. That can make the reported lag too low, but never too high.
+"""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -20,14 +23,17 @@ class EndpointHealth:
     def __init__(self, role: str, clock: Clock) -> None:
         self.problem = ""
         self.undeliverable = False
-        """Whether the problem is a message that the endpoint will not take."""
+        """Whether the current error is that the destination refuses to accept a particular message."""
         self.failures = 0
         self._role = role
         self._clock = clock
         self._since = 0.0
 
     def report(self, problem: str) -> None:
-        """Set the problem, or clear it with an empty string."""
+        """Record `problem` as the endpoint's current error, and log it if it is new.
+
+        An empty string means that the endpoint has recovered.
+        """
         problem = problem[:MAX_PROBLEM_LENGTH]
         if problem and not self.problem:
             self._since = self._clock.monotonic()
@@ -38,7 +44,7 @@ class EndpointHealth:
         self.problem, self.undeliverable = problem, False
 
     def fail(self, problem: str, *, undeliverable: bool = False) -> None:
-        """Count a failed attempt, and set the problem."""
+        """Count a failed attempt to use the endpoint, and record `problem` as its current error."""
         self.failures += 1
         self.report(problem)
         self.undeliverable = undeliverable
@@ -50,14 +56,14 @@ class EndpointHealth:
 
 
 class Progress:
-    """The state of a shovel, which outlasts changes of its configuration."""
+    """A shovel's counters, lag and endpoint errors. The same object is kept when the configuration changes."""
 
     def __init__(self, clock: Clock) -> None:
         self.source = EndpointHealth("source", clock)
         self.destination = EndpointHealth("destination", clock)
         self.dead_letter = EndpointHealth("deadLetter", clock)
         self.connected = False
-        """Whether the source has answered since the endpoints were configured."""
+        """Whether the shovel has had a response from its source since its current configuration was applied."""
         self.delivered = 0
         self.duplicates = 0
         self.dead_lettered = 0
@@ -73,22 +79,29 @@ class Progress:
         self._dead_letter_log = ThrottledLog("undeliverable messages were dead-lettered", clock.monotonic)
         self._expiry_log = ThrottledLog("messages expired before the destination took them", clock.monotonic)
         self._marks: deque[tuple[float, int]] = deque()
-        """The time of a poll, and the value of `acknowledged` at which its backlog is gone."""
+        """Past measurements of the source's backlog, from which the shovel computes its lag.
+
+        Each is a pair of the measurement's time and a target count. The measured backlog has been cleared once the
+        counter `acknowledged` reaches that target.
+        """
 
     @property
     def health(self) -> dict[str, EndpointHealth]:
-        """The health of each endpoint, by its field in the spec."""
+        """The health of the shovel's endpoints, under the keys `source`, `destination` and `deadLetter`."""
         return {"source": self.source, "destination": self.destination, "deadLetter": self.dead_letter}
 
     def disconnected(self) -> None:
-        """Forget everything about the current endpoints except the counters."""
+        """Reset the connection state, backlog and endpoint problems, keeping the shovel's counters."""
         self.connected = False
         self.polled(0)
         for health in self.health.values():
             health.problem = ""
 
     def polled(self, backlog: int) -> None:
-        """Record the source's backlog. The lag comes from these polls, so it needs no other host's clock."""
+        """Record the number of messages that a poll has found waiting in the source.
+
+        The shovel's lag is computed from the times of these polls, so it does not depend on another host's clock.
+        """
         self.backlog, end = backlog, self.acknowledged + backlog
         if not backlog:
             self._marks.clear()
@@ -96,7 +109,7 @@ class Progress:
             self._marks.append((self._clock.monotonic(), end))
 
     def acknowledge(self, count: int) -> None:
-        """Count messages that have left the source."""
+        """Record that `count` messages were acknowledged at the source, which reduces its backlog and the lag."""
         self.acknowledged += count
         self.backlog = max(0, self.backlog - count)
         while self._marks and self._marks[0][1] <= self.acknowledged:

@@ -1,4 +1,4 @@
-"""Presents a shovel's progress as a status message, degradations and metrics."""
+"""Reports a shovel's progress in three forms: a gRPC status response, health problems and metrics."""
 
 from collections.abc import Iterator, Mapping
 from datetime import timedelta
@@ -14,23 +14,23 @@ from forebay.util.plurals import Count
 
 PREFIX = "forebay_shovel"
 STALL_SECONDS = 60.0
-"""Time after which a destination that neither confirms nor fails is reported."""
+"""Seconds without a confirm or an error from the destination after which the shovel is reported as degraded."""
 DEAD_LETTER_SECONDS = 900.0
-"""Time for which the shovel stays degraded after a dead letter or an expired message."""
+"""Seconds for which a shovel reports itself as degraded after a message was dead-lettered or has expired."""
 
 
 def status(shovel: Shovel, endpoints: Mapping[str, ResolvedEndpoint], progress: Progress) -> pb.GetShovelResponse:
     """Build the response to GetShovel."""
     described = {
         role: pb.Endpoint(
-            kind=each.spec.kind,
-            name=each.spec.name,
-            address=each.address,
-            target=each.spec.target,
+            kind=endpoint.spec.kind,
+            name=endpoint.spec.name,
+            address=endpoint.address,
+            target=endpoint.spec.target,
             problem=progress.health[role].problem,
             failures=progress.health[role].failures,
         )
-        for role, each in endpoints.items()
+        for role, endpoint in endpoints.items()
     }
     return pb.GetShovelResponse(
         name=shovel.metadata.name,
@@ -64,14 +64,20 @@ def _state(shovel: Shovel, progress: Progress) -> pb.ShovelState:
 
 
 def warnings(shovel: Shovel, progress: Progress) -> Iterator[Degradation]:
-    """Yield a warning if a working shovel lags, as it may after a burst."""
+    """Yield a warning if the shovel is running normally, but its lag exceeds `spec.maxLag`.
+
+    That can happen after a burst of messages.
+    """
     if _state(shovel, progress) == pb.SHOVEL_STATE_RUNNING and _is_lagging(shovel, progress):
         problem = "messages have waited in the source for over spec.maxLag: speed up the destination"
         yield Degradation("Behind", problem, "Shovel", shovel.metadata.name)
 
 
 def degradations(shovel: Shovel, progress: Progress, now: float, busy_since: float | None) -> Iterator[Degradation]:
-    """Yield the lasting problems, causes first. `busy_since` is that of the pump."""
+    """Yield a `Degradation` for each persistent problem of the shovel, with causes before their effects.
+
+    `busy_since` is the time of the last progress on the messages in flight, or None if there are none.
+    """
     for role, endpoint in shovel.spec.endpoints().items():
         health = progress.health[role]
         where = f"{role} {endpoint.kind} {endpoint.name or '(remote)'}, {endpoint.target}"

@@ -1,4 +1,7 @@
-"""A router thread as a source, and a thread or group as a destination."""
+"""Lets a shovel receive messages from a Router, or send messages through one.
+
+The source is a Router thread, which is a named message endpoint. The destination is a Router thread or a group of them.
+"""
 
 import asyncio
 import json
@@ -43,9 +46,10 @@ def as_text(value: FieldValue) -> str:
 
 
 class ThreadReader(Source):
-    """Takes the messages of a thread, whose senders keep them until they are acknowledged.
+    """A shovel source that receives the messages sent to a router thread (a named mailbox).
 
-    A router never delivers a message twice, so they are simply counted, in a stream of their own for each connection.
+    Senders keep their messages until the shovel acknowledges them. A router never delivers a message twice, so the
+    messages are numbered with a simple counter, in a new deduplication sequence for each connection.
     """
 
     thread: Thread
@@ -60,7 +64,11 @@ class ThreadReader(Source):
         self._taken = asyncio.Event()
 
     async def handle(self, _: Thread, received: router.Message) -> None:
-        """Keep a message for `read`. While a batch is waiting, the thread's queue fills and pauses the senders."""
+        """Buffer a message that has arrived at the shovel's Router thread (a named message endpoint).
+
+        If a full batch is now buffered, wait until `read` takes it. Meanwhile the Router thread's queue fills up, which
+        pauses the senders.
+        """
         fields = dict(received.fields)
         hops = parse_hops(as_text(fields.get(HOPS_HEADER, "")))
         fields[HOPS_HEADER] = str(hops + 1)
@@ -75,7 +83,7 @@ class ThreadReader(Source):
             await self._taken.wait()
 
     async def read(self) -> list[Envelope]:
-        """See `Source`."""
+        """Wait for messages sent to the shovel's Router thread (its endpoint), and return all that have arrived."""
         await self._arrived.wait()
         self._arrived.clear()
         batch, self._ready, self._bytes = self._ready, [], 0
@@ -83,12 +91,15 @@ class ThreadReader(Source):
         return batch
 
     async def ack(self, batch: Sequence[Envelope]) -> None:
-        """See `Source`."""
+        """Acknowledge each message of `batch` to the Router client that sent it."""
         for envelope in batch:
             self.thread.ack(envelope.receipt)
 
     async def backlog(self) -> int:
-        """See `Source`. Messages that paused senders have not sent yet are unknown."""
+        """Return the number of messages that the shovel has received and not acknowledged.
+
+        Messages that are still waiting in senders because of backpressure are not included.
+        """
         if self.thread.ended.done():
             raise EndpointError(f"the router no longer accepts the thread {self.thread.address}")
         if not self._process.attached:
@@ -98,7 +109,7 @@ class ThreadReader(Source):
 
 @asynccontextmanager
 async def open_thread(spec: RouterSource, location: Location, shovel: str) -> AsyncIterator[ThreadReader]:
-    """Attach to a router, and register the thread."""
+    """Connect to a router, and register the Router thread (message endpoint) at which the shovel receives messages."""
     async with Process.connect(location.address, shovel, tls=location.tls, settings=SETTINGS) as process:
         reader = ThreadReader(process)
         reader.thread = await process.thread(spec.thread, reader.handle, manual_ack=True)
@@ -106,26 +117,32 @@ async def open_thread(spec: RouterSource, location: Location, shovel: str) -> As
 
 
 class ThreadWriter:
-    """Sends messages, and waits until they are handled."""
+    """A shovel destination that sends messages through a router, and waits until their recipients have handled them."""
 
     def __init__(self, process: Process, thread: Thread, spec: RouterDestination) -> None:
         self._process = process
         self._thread = thread
         self._spec = spec
         self._sent: list[tuple[Envelope, asyncio.Future[None]]] = []
-        """The messages of the current `send`, with their receipts."""
+        """The messages of the `send` call in progress, each with a future for the recipient's acknowledgement."""
 
     def withdraw(self) -> None:
-        """See `GradualDestination`."""
+        """Cancel those messages of the current `send` call that have not reached a recipient yet."""
         self._process.outboxes.withdraw_jobs(_STOPPING)
 
     def abandon(self) -> Sequence[Envelope]:
-        """See `GradualDestination`."""
+        """After a `send` call was cancelled, return the messages of its batch that recipients have acknowledged.
+
+        The remaining messages are no longer waited for.
+        """
         self._process.outboxes.abandon(_STOPPING)
         return [envelope for envelope, receipt in self._sent if not (receipt.cancelled() or receipt.exception())]
 
     async def send(self, batch: Sequence[Envelope], on_blocked: Callable[[str], None]) -> Outcome:
-        """See `Destination`."""
+        """Send `batch` through the router, and wait until each message is handled by its recipient or has failed.
+
+        The result lists the failed messages, either for a retry or as undeliverable.
+        """
         self._sent = [(envelope, self._send(envelope)) for envelope in batch]
         receipts = asyncio.gather(*(receipt for _, receipt in self._sent), return_exceptions=True)
         try:
@@ -172,12 +189,18 @@ def _is_undeliverable(error: BaseException) -> bool:
 
 
 async def _refuse(thread: Thread, message: router.Message) -> None:
-    """Reject a recipient's answer. Left in the queue, answers would use up memory and pause the recipient."""
+    """Reject a reply that a recipient has sent to the shovel's router thread.
+
+    Unread replies would use up memory, and eventually pause that recipient.
+    """
     thread.reject(message, f"{thread.address} only sends: it stands for a Shovel")
 
 
 @asynccontextmanager
 async def open_recipient(spec: RouterDestination, location: Location, shovel: str) -> AsyncIterator[ThreadWriter]:
-    """Attach to a router, and register the sending thread."""
+    """Connect to a Router, and yield a shovel destination that sends messages through it.
+
+    The shovel sends from a Router thread (a named message endpoint) that has the shovel's name.
+    """
     async with Process.connect(location.address, shovel, tls=location.tls, settings=SETTINGS) as process:
         yield ThreadWriter(process, await process.thread(shovel, _refuse, manual_ack=True), spec)

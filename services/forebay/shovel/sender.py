@@ -1,4 +1,7 @@
-"""Delivers batches to one destination: retries with a small probe, and sorts out what must not be delivered."""
+"""Delivers message batches to one destination of a shovel, with retries.
+
+Messages that have expired or cannot be delivered are handed back to the caller.
+"""
 
 from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack
@@ -15,7 +18,10 @@ from forebay.shovel.progress import EndpointHealth
 BACKOFF = BackoffSettings(0.1, 2.0)
 LARGE_PROBE_BACKOFF = BackoffSettings(0.1, 60.0)
 PROBE_BYTES_PER_SECOND = 32 * 1024
-"""Rate to which the back-off limits the retries of a large message that the destination refuses."""
+"""Average bandwidth in bytes per second that the retries of one large message may use.
+
+While the destination keeps refusing that message, the delay between retries is stretched to fit this rate.
+"""
 WINDOW_GROWTH = 4
 
 log = structlog.stdlib.get_logger(__name__)
@@ -28,14 +34,15 @@ class Remainder:
     expired: list[Envelope] = field(default_factory=list)
     undeliverable: list[tuple[Envelope, str]] = field(default_factory=list)
     is_withdrawn: bool = False
-    """Whether `Sender.withdraw` has left further messages undelivered."""
+    """Whether delivery of the batch was stopped early on request, by a call of `Sender.withdraw`."""
 
 
 class Sender:
-    """Delivers to one destination, and reconnects and retries for as long as that takes.
+    """Delivers message batches to one destination, reconnecting and retrying for as long as that takes.
 
-    The first attempt, and each one after a failure, has a single message. So waiting is cheap, and a destination that
-    appears in the middle of a batch does not get its end first.
+    The first attempt sends only one message, and so does the first attempt after each failure. This keeps retries
+    cheap. It also preserves order: a destination that recovers in the middle of a batch would otherwise receive the end
+    of that batch first.
     """
 
     def __init__(self, open_destination: OpenDestination, health: EndpointHealth, clock: Clock, max_hops: int) -> None:
@@ -50,21 +57,29 @@ class Sender:
         self._is_withdrawing = False
 
     def withdraw(self) -> None:
-        """Make `deliver` return once the messages that have reached a receiver are confirmed."""
+        """Make the running `deliver` call return early, and cancel its messages that have not reached a receiver.
+
+        `deliver` still waits until the other messages are confirmed. This works only for a destination that confirms
+        messages one by one (a `GradualDestination`).
+        """
         if isinstance(self._destination, GradualDestination):
             self._is_withdrawing = True
             self._destination.withdraw()
 
     def abandon(self) -> Sequence[Envelope]:
-        """After `deliver` was cancelled, return the confirmed messages that it has not reported."""
+        """Return the messages that the destination has confirmed, but that a cancelled `deliver` has not reported."""
         return self._destination.abandon() if isinstance(self._destination, GradualDestination) else ()
 
     async def deliver(
         self, batch: Sequence[Envelope], confirmed: Callable[[Sequence[Envelope], int], None], *, give_up: bool
     ) -> Remainder:
-        """Deliver a batch. With `give_up`, undeliverable messages are returned; otherwise they are retried too.
+        """Deliver a batch of messages with retries, and return those that were not delivered.
 
-        `confirmed` is called after each attempt that had confirms, with those messages and the number of duplicates.
+        If `give_up` is true, messages that the destination refuses to accept are returned. Otherwise they are retried
+        too.
+
+        The callback `confirmed` is called after each attempt in which the destination confirmed messages. It gets those
+        messages, and the number of them that were duplicates.
         """
         remainder = Remainder()
         while batch := self._unexpired(batch, remainder):
@@ -95,7 +110,7 @@ class Sender:
 
     def _unexpired(self, batch: Sequence[Envelope], remainder: Remainder) -> Sequence[Envelope]:
         now = self._clock.monotonic()
-        expired = [each for each in batch if each.expiry and each.expiry.at <= now]
+        expired = [item for item in batch if item.expiry and item.expiry.at <= now]
         remainder.expired += expired
         return without(batch, expired)
 
@@ -106,9 +121,9 @@ class Sender:
         await self._clock.sleep(min(self._backoff.fail(), max(BACKOFF.max_delay, size / PROBE_BYTES_PER_SECOND)))
 
     async def _attempt(self, batch: Sequence[Envelope]) -> Outcome:
-        looping = [each for each in batch if each.hops >= self._max_hops]
+        looping = [item for item in batch if item.hops >= self._max_hops]
         outcome = await self._send(allowed) if (allowed := without(batch, looping)) else Outcome()
-        outcome.undeliverable += [(each, _hop_limit(each.hops)) for each in looping]
+        outcome.undeliverable += [(item, _hop_limit(item.hops)) for item in looping]
         return outcome
 
     async def _send(self, batch: Sequence[Envelope]) -> Outcome:
@@ -130,11 +145,11 @@ class Sender:
 
 
 def without(batch: Sequence[Envelope], others: Sequence[Envelope]) -> Sequence[Envelope]:
-    """Return the messages of a batch that are not among `others`, in order."""
+    """Return the messages of `batch` in their original order, leaving out those that are in `others`."""
     if not others:
         return batch
     excluded = set(map(id, others))
-    return [each for each in batch if id(each) not in excluded]
+    return [envelope for envelope in batch if id(envelope) not in excluded]
 
 
 def _hop_limit(hops: int) -> str:
@@ -142,7 +157,10 @@ def _hop_limit(hops: int) -> str:
 
 
 def describe(error: Exception) -> str:
-    """Return the problem that an error stands for. An unexpected one is logged with its traceback."""
+    """Return the text that describes an error in the shovel's status.
+
+    An error other than a `ForebayError` is also logged with its traceback.
+    """
     if isinstance(error, ForebayError):
         return str(error)
     log.error("unexpected error", exc_info=error)

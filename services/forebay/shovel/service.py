@@ -1,4 +1,4 @@
-"""The shovel service: runs a pump for its configuration in the service runtime."""
+"""The shovel service, which moves messages from its configured source to its destination."""
 
 import asyncio
 import shutil
@@ -30,15 +30,24 @@ from forebay.shovel.pump import Pump
 
 SERVICE = pb.DESCRIPTOR.services_by_name["ShovelService"].full_name
 FINISH_SECONDS = 5.0
-"""Time for the batch in flight to be confirmed when the shovel stops. Later, the source delivers its rest again."""
+"""Seconds that a stopping shovel waits for the destination to confirm the current message batch.
+
+Messages that are still unconfirmed after that are redelivered by the source.
+"""
 ACKNOWLEDGE_SECONDS = 3.0
-"""Further time to acknowledge its confirmed part."""
+"""Extra seconds that a stopping shovel gets if its last batch is not finished after `FINISH_SECONDS`.
+
+It uses them to acknowledge the messages that the destination has confirmed.
+"""
 CERTIFICATES = "certificates"
 """Subdirectory for the certificates of remote Stores, which clients read from files."""
 
 
 def opener(spec: api.Endpoint, clock: Clock) -> Callable[..., Any]:
-    """Return the context manager that connects to an endpoint, given its spec, location and client name."""
+    """Return the function that connects to the kind of source or destination that `spec` describes.
+
+    That function takes the spec, a location and a client name, and returns an async context manager.
+    """
     openers: dict[type[api.Endpoint], Callable[..., Any]] = {
         api.StoreSource: partial(store_source.open_queue, clock=clock),
         api.ConduitSource: conduit.open_subscription,
@@ -64,7 +73,11 @@ class ShovelServicer(ShovelServiceServicer):
 
 
 class ShovelService(BaseService[Shovel, Selection]):
-    """One Shovel. It stores no messages and no positions: the source keeps whatever is not confirmed."""
+    """The service that runs one Shovel, which moves messages from a source to a destination.
+
+    It stores no messages or read positions itself, because the source keeps each message until the destination has
+    confirmed it.
+    """
 
     name = "shovel"
     kind = "Shovel"
@@ -119,7 +132,10 @@ class ShovelService(BaseService[Shovel, Selection]):
             self._running = self._tasks.spawn("pump", self._pump.run)
 
     def _certificate_directory(self, role: str, endpoint: ResolvedEndpoint) -> Path | None:
-        """Return the directory with the certificate for an endpoint, after writing it if it comes from a Secret."""
+        """Return the directory of the TLS certificate for connecting to a source or destination.
+
+        If that endpoint has its own certificate in a Secret, the files are first written to disk.
+        """
         if not endpoint.certificate:
             return self._environment.tls
         directory = self.directory / CERTIFICATES / role
@@ -140,7 +156,7 @@ class ShovelService(BaseService[Shovel, Selection]):
         self.progress.disconnected()
 
     def quiesce(self) -> None:
-        """Take no further batch."""
+        """Stop taking new batches from the source."""
         if self._pump:
             self._pump.stop()
 
@@ -156,7 +172,10 @@ class ShovelService(BaseService[Shovel, Selection]):
         return reporting.status(self._applied, self._endpoints, self.progress)
 
     def memory_limit(self) -> int:
-        """Return `spec.memory`, so that the buffers of large messages return to the system when they are freed."""
+        """Return the shovel's memory limit in bytes (`spec.memory`), or 0 before it is configured.
+
+        With a limit, the process returns the freed buffers of large messages to the operating system.
+        """
         return self._applied.spec.memory if self._applied else 0
 
     def collect(self) -> Iterable[Metric]:
@@ -164,14 +183,14 @@ class ShovelService(BaseService[Shovel, Selection]):
         return reporting.metrics(self._applied, self.progress) if self._applied else ()
 
     def degradations(self) -> Sequence[Degradation]:
-        """Return the current degradations."""
+        """Return the problems that currently make the shovel report itself as degraded."""
         if self._applied is None:
             return [NOT_CONFIGURED]
         busy_since = self._pump.busy_since if self._pump else None
         return list(reporting.degradations(self._applied, self.progress, self._clock.monotonic(), busy_since))
 
     def warnings(self) -> Sequence[Degradation]:
-        """Report a lag, unless a degradation explains it."""
-        if self._applied is None or any(each.reason == "DestinationFailing" for each in self.degradations()):
+        """Return a warning if the shovel lags behind its source, unless a failing destination already explains that."""
+        if self._applied is None or any(found.reason == "DestinationFailing" for found in self.degradations()):
             return ()
         return list(reporting.warnings(self._applied, self.progress))

@@ -1,4 +1,4 @@
-"""A Store as a destination."""
+"""Publishes a shovel's messages to a Store, when the Store is the shovel's destination."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
@@ -16,12 +16,19 @@ from forebay.shovel.endpoints import BATCH_BYTES, Envelope, Location, Outcome
 from forebay.util.qualified_names import describe, qualify, split
 
 BLOCKED_SECONDS = 1.0
-"""Time for which messages that can expire stay with a Store that blocks them, where their TTLs do not count down."""
+"""Seconds after which the shovel cancels a blocked publish request, if its messages have TTLs.
+
+A Store can block publishing, for example when it is short of resources. The TTLs in a blocked request do not count
+down, so a long wait would extend them.
+"""
 MAX_TTL_MS = (1 << 64) - 1
 
 
 class StoreWriter:
-    """Publishes one request at a time, so that no message overtakes one that a full queue has refused."""
+    """A shovel destination that publishes messages to a Store.
+
+    It sends one request at a time, so that later messages cannot overtake a message that a full queue has refused.
+    """
 
     def __init__(self, store: Store, route: Route, publisher: str, clock: Clock, *, dead_letters: bool) -> None:
         # A dead letter waits for a queue, whoever subscribes to its topic.
@@ -33,7 +40,7 @@ class StoreWriter:
         self._in_order = not dead_letters and route.address is not None
 
     async def send(self, batch: Sequence[Envelope], on_blocked: Callable[[str], None]) -> Outcome:
-        """See `Destination`."""
+        """Publish `batch` in order, and return what must be retried or is undeliverable."""
         outcome, sent = Outcome(), 0
         for run in ascending_runs(batch):
             await self._publish(run, outcome, on_blocked)
@@ -48,21 +55,21 @@ class StoreWriter:
         exchange, address = self._exchange, self._address
         publisher = f"{self._publisher}/{stream.name}"
         # The name includes the source queue's UID, so these messages were taken from the queue that they are in again.
-        if returned := [each for each in run if each.publisher == publisher and address in (None, each.address)]:
-            outcome.undeliverable += [(each, _returned(each.address)) for each in returned]
-            numbers = {each.number for each in returned}
-            if not (run := [each for each in run if each.number not in numbers]):
+        if returned := [item for item in run if item.publisher == publisher and address in (None, item.address)]:
+            outcome.undeliverable += [(item, _returned(item.address)) for item in returned]
+            numbers = {item.number for item in returned}
+            if not (run := [item for item in run if item.number not in numbers]):
                 return
         ordered = stream.ordered and self._in_order
-        origin = pb.Origin(publisher=publisher, numbers=[each.number for each in run], ordered=ordered)
-        if any(each.expiry for each in run):
+        origin = pb.Origin(publisher=publisher, numbers=[item.number for item in run], ordered=ordered)
+        if any(item.expiry for item in run):
             now = self._clock.monotonic()
             contents = [
-                _route_fields(exchange, address or each.address) + _ttl_field(each, now) + each.content for each in run
+                _route_fields(exchange, address or item.address) + _ttl_field(item, now) + item.content for item in run
             ]
             confirms = await self._publish_unless_blocked(contents, origin, on_blocked)
         else:
-            contents = [_route_fields(exchange, address or each.address) + each.content for each in run]
+            contents = [_route_fields(exchange, address or item.address) + item.content for item in run]
             confirms = await self._publish_batch(contents, origin, on_blocked)
         for confirm in confirms:
             self._record(outcome, confirm, run[confirm.first : confirm.first + confirm.count])
@@ -70,7 +77,10 @@ class StoreWriter:
     async def _publish_unless_blocked(
         self, contents: Sequence[bytes], origin: pb.Origin, on_blocked: Callable[[str], None]
     ) -> list[pb.Confirm]:
-        """Publish, but withdraw the request and report it as refused if it stays blocked."""
+        """Publish messages to the Store, and return their confirms.
+
+        If the Store blocks the request for `BLOCKED_SECONDS`, cancel it and report the messages as refused.
+        """
         blocked = ""
 
         def limit_wait(reason: str) -> None:
@@ -90,14 +100,14 @@ class StoreWriter:
         if confirm.outcome == pb.OUTCOME_DUPLICATE:
             outcome.duplicates += len(envelopes)
         elif confirm.too_large:
-            outcome.undeliverable += [(each, confirm.reason) for each in envelopes]
+            outcome.undeliverable += [(item, confirm.reason) for item in envelopes]
         elif confirm.outcome == pb.OUTCOME_CONFIRMED:
             return
         elif confirm.outcome != pb.OUTCOME_UNROUTED:
             outcome.retry += envelopes
             outcome.problem = confirm.reason
         elif self._address is None:
-            outcome.undeliverable += [(each, _unrouted(self._exchange, each.address)) for each in envelopes]
+            outcome.undeliverable += [(item, _unrouted(self._exchange, item.address)) for item in envelopes]
         else:
             outcome.retry += envelopes
             outcome.problem = _unrouted(self._exchange, self._address)
@@ -109,7 +119,10 @@ def _route_fields(exchange: str, address: str) -> bytes:
 
 
 def _ttl_field(envelope: Envelope, now: float) -> bytes:
-    """Return what remains of a message's own TTL. Only a TTL of 0 stays 0, which has a meaning of its own."""
+    """Encode the remainder of a message's own TTL, rounded up to at least 1 ms.
+
+    A TTL of 0 stays 0, because it has a special meaning.
+    """
     deadline = envelope.expiry.deadline if envelope.expiry else None
     if deadline is None:
         return b""
@@ -137,7 +150,11 @@ def _route_of(spec: StoreDestination) -> Route:
 
 
 def ascending_runs(batch: Sequence[Envelope]) -> Iterator[Sequence[Envelope]]:
-    """Split a batch where the stream changes or the numbers fall, and before a message that fills a request alone."""
+    """Split a message batch into parts that can each be sent in one publish request.
+
+    The Store deduplicates messages by a sequence name and number. Within a part, all messages therefore have the same
+    sequence name and ascending numbers. A message larger than `BATCH_BYTES` also starts a new part.
+    """
     start = 0
     for at in range(1, len(batch)):
         before, envelope = batch[at - 1], batch[at]
@@ -151,6 +168,10 @@ def ascending_runs(batch: Sequence[Envelope]) -> Iterator[Sequence[Envelope]]:
 async def open_address(
     spec: StoreDestination, location: Location, shovel: str, *, clock: Clock, dead_letters: bool = False
 ) -> AsyncIterator[StoreWriter]:
-    """Connect to a Store. `dead_letters` is whether it gets those, which are not in the order of their source."""
+    """Connect to a Store, and yield a shovel destination that publishes messages to it.
+
+    Set `dead_letters` if this is the shovel's dead-letter destination. Such a destination receives messages out of
+    order.
+    """
     async with Store.connect(*location) as store:
         yield StoreWriter(store, _route_of(spec), shovel, clock, dead_letters=dead_letters)

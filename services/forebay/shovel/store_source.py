@@ -1,7 +1,9 @@
-"""A Store queue as a source.
+"""Lets a shovel read messages from a Store queue.
 
-- A message is acknowledged only when the pump says so. If the stream ends first, the queue delivers it again.
-- A message that expires in the shovel is requeued, so that its queue expires, counts and dead-letters it.
+- A message is acknowledged only when the shovel's `Pump` calls `ack`. If the stream ends before that, the queue
+  delivers the message again.
+- A message that expires while it waits in the shovel is requeued. The queue then treats it like any other expired
+  message: it counts it and dead-letters it.
 """
 
 import asyncio
@@ -40,32 +42,42 @@ from forebay.shovel.endpoints import (
 from forebay.util.queue_depth import total_messages
 
 PREFETCH = 2 * BATCH_MESSAGES
-"""Unsettled deliveries, apart from held ones. The next batch arrives while one is being delivered. Acknowledgements are
-not awaited, so only this limits how many confirmed messages a queue can redeliver."""
+"""Maximum number of unacknowledged deliveries, not counting those that wait to be dead-lettered.
+
+It is two batches, so that the next batch arrives while one is being delivered. The shovel does not wait for its
+acknowledgements to become durable. This limit is therefore the only bound on how many already forwarded messages the
+queue can redeliver.
+"""
 CREDIT_BYTES = 2 * BATCH_BYTES
-"""What the Store may send beyond the responses that the shovel has finished reading."""
+"""The byte limit for flow control: how far the Store may send ahead of what the shovel has finished reading."""
 POSITION_BITS = 22
-"""Bits of a message's position in its number. The time of receipt has the others, and the stream's name the rest."""
+"""Number of low bits of a message's queue position that go into the number by which it is deduplicated.
+
+The upper bits of that number are the time at which the Store received the message. The remaining bits of the position
+become part of the name of the deduplication sequence (`Stream.name`).
+"""
 _POSITION_MASK = (1 << POSITION_BITS) - 1
 ZERO_TTL_MS = 1000
-"""Time within which a message with a TTL of 0 must be delivered, as in a Store."""
+"""Milliseconds within which a message with a TTL of 0 must be delivered. A Store allows the same time."""
 CLOSE_SECONDS = 3.0
 """Time for the Store to commit the last settlements and end the stream."""
 
 
 class StreamingStore(Store):
-    """Gives access to the Consume stream itself, because the shovel's credit follows rules of its own."""
+    """A Store client that exposes the raw Consume stream, because the shovel does its own flow control."""
 
     async def run_stream(self, stream: Callable[[StoreServiceStub], Awaitable[None]]) -> None:
-        """Run a stream that fails when the primary is replaced; see `PrimaryRoute.run_stream`."""
+        """Run a gRPC stream to the Store's primary pod. The stream fails if a failover replaces that pod."""
         await self._route.run_stream(stream, self._route.endpoint())
 
 
 class QueueReader(Source):
-    """Consumes a queue.
+    """A shovel source that consumes a Store queue.
 
-    Positions alone do not identify messages: they are used again after a restore from a backup, or a restart that loses
-    transient messages. So a number includes the time of receipt. Clocks can be set back, so streams are not ordered.
+    Each message gets a number for deduplication. Its queue position alone would not be unique, because positions are
+    reused after a restore from a backup, or after a restart that loses transient messages. The number therefore
+    includes the time at which the Store received the message. Clocks can be set back, so the numbers do not always
+    increase.
     """
 
     redelivers = True
@@ -75,10 +87,16 @@ class QueueReader(Source):
         self._name, self._uid = queue.status.name, queue.status.uid
         self._clock = clock
         self._offset: float | None = None
-        """Converts the Store's clock, on which TTLs count, to the shovel's. None until the Store has reported it."""
+        """Seconds to add to a Store timestamp to convert it to the shovel's monotonic clock.
+
+        This is needed because TTLs count from the Store's timestamps. It is None until the Store reports its time.
+        """
         self._queue_ttl: int | None = None
         self._queue_ttl_from = 0
-        """Time of receipt before which a message may have arrived under another TTL of the queue, which it keeps."""
+        """The queue's current TTL applies to messages that the Store received at or after this time, in milliseconds.
+
+        An older message keeps the TTL under which it arrived.
+        """
         self._stores_transients = False
         self._update(queue)
         self._start = pb.ConsumeStart(
@@ -92,12 +110,19 @@ class QueueReader(Source):
             max_response_bytes=LARGE_MESSAGE_LIMIT,
         )
         self._request = pb.ConsumeRequest()
-        """What to send next."""
+        """The next Consume request, in which acknowledgements, requeues and flow-control credit are collected."""
         self._credit = 0
-        """Credit to grant; negative if deliveries that were held are not yet settled."""
+        """Flow-control credit, in messages, that the next request will grant to the Store.
+
+        `hold` grants extra credit for undeliverable messages, and later takes it back. That can make this value
+        negative until those messages are settled.
+        """
         self._read_bytes = 0
         self._expired: dict[int, None] = {}
-        """The numbers of the messages that were last returned as expired."""
+        """The deduplication numbers of the messages that the shovel has recently requeued because they had expired.
+
+        If the Store delivers one again, the queue's current TTL does not apply to it.
+        """
         self._due = asyncio.Event()
         self._closing = False
         self._responses: asyncio.Queue[pb.ConsumeResponse | Exception] = asyncio.Queue(1)
@@ -119,7 +144,7 @@ class QueueReader(Source):
         self._offset = self._clock.monotonic() - queue.now_ms / 1000
 
     async def read(self) -> list[Envelope]:
-        """See `Source`."""
+        """Wait for the next response of the Consume stream, and return its messages in order."""
         self._request.credit_bytes += self._read_bytes
         self._read_bytes = 0
         self._due.set()
@@ -156,35 +181,41 @@ class QueueReader(Source):
         return batch
 
     def _take_expiry(self, message: pb.Message, number: int) -> Expiry | None:
-        """Remove a message's TTL, and return when it expires."""
+        """Compute when a message expires, and remove the TTL field from the message.
+
+        Both the message's own TTL and the queue's TTL count. Returns None if neither applies.
+        """
         # Another host's clock could be ahead of the Store's, so without that one the TTL counts from now.
         taken = self._clock.monotonic() if self._offset is None else message.taken_ms / 1000 + self._offset
         own = message.ttl_ms if message.HasField("ttl_ms") else None
         message.ClearField("ttl_ms")
         # A message that comes back after `expire` arrived while its queue had a longer TTL, which still applies to it.
         is_exempt = message.taken_ms < self._queue_ttl_from or number in self._expired
-        ttls = [each for each in (own, None if is_exempt else self._queue_ttl) if each is not None]
+        ttls = [ttl for ttl in (own, None if is_exempt else self._queue_ttl) if ttl is not None]
         if not ttls:
             return None
         deadline = None if own is None else taken + own / 1000 if own else -inf
         return Expiry(taken + (min(ttls) or ZERO_TTL_MS) / 1000, deadline)
 
     async def ack(self, batch: Sequence[Envelope]) -> None:
-        """See `Source`."""
+        """Acknowledge the messages of `batch` to the Store. The acks are sent with the next Consume request."""
         self._settle(batch, pb.DISPOSITION_ACK)
 
     def expire(self, batch: Sequence[Envelope]) -> None:
         """Requeue messages, so that the queue itself expires, counts and dead-letters them."""
-        self._expired = dict.fromkeys([*self._expired, *(each.number for each in batch)][-2 * PREFETCH :])
+        self._expired = dict.fromkeys([*self._expired, *(sent.number for sent in batch)][-2 * PREFETCH :])
         self._settle(batch, pb.DISPOSITION_REQUEUE)
 
     def hold(self, count: int) -> None:
-        """See `Source`."""
+        """Let the Store send `count` more messages, to make up for messages that stay unacknowledged.
+
+        A negative `count` takes that extra flow-control credit back.
+        """
         self._credit += count
         self._due.set()
 
     def _settle(self, batch: Sequence[Envelope], disposition: pb.Disposition) -> None:
-        numbers, start = [each.receipt for each in batch], 0
+        numbers, start = [sent.receipt for sent in batch], 0
         for at in range(1, len(numbers) + 1):
             if at == len(numbers) or numbers[at] != numbers[at - 1] + 1:
                 self._request.settlements.add(first=numbers[start], count=at - start, disposition=disposition)
@@ -193,7 +224,10 @@ class QueueReader(Source):
         self._due.set()
 
     async def backlog(self) -> int:
-        """See `Source`. The queue's dead letters never reach the Shovel, so they would make its lag grow forever."""
+        """Return the number of messages in the source queue, except those that it is waiting to dead-letter.
+
+        The shovel never receives those messages, so counting them would make its lag grow forever.
+        """
         self._update(queue := await self._store.queue(self._name))
         return total_messages(queue.status) - queue.status.dead_letters_pending
 
@@ -239,7 +273,7 @@ class QueueReader(Source):
             await cancel_and_wait(writing)
 
     async def close(self) -> None:
-        """Send the remaining settlements, and wait until the Store has ended the stream."""
+        """Send the remaining acks and requeues to the Store, and wait until it has ended the Consume stream."""
         self._closing = True
         self._due.set()
         with suppress(asyncio.QueueEmpty):
