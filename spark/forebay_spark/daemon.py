@@ -19,9 +19,10 @@ def is_redundant_archive(entry: str) -> bool:
 
 
 def freezing_imports(run_task: Callable[..., int]) -> Callable[..., int]:
-    """Exclude the modules that a task imports from the garbage collection with which a worker follows every task.
+    """Wrap `run_task` so that it calls `gc.freeze` after any task that has imported new modules.
 
-    The daemon cannot import pyarrow and pandas for its workers, because they start threads.
+    The garbage collection that follows each task then skips those modules. This matters for pyarrow and pandas. The
+    daemon cannot import them before it forks its workers, because they start threads.
     """
     modules = len(sys.modules)
 

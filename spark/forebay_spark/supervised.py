@@ -1,4 +1,7 @@
-"""Runs a job until its standard input closes, so that it does not outlive a `forebay up` that was killed."""
+"""Runs a Spark job, and exits as soon as standard input is closed.
+
+`forebay up` starts jobs this way, so that they do not keep running if it is killed.
+"""
 
 import os
 import sys
@@ -8,7 +11,10 @@ from forebay_spark.__main__ import FAILED, main
 
 
 def exit_with_parent() -> None:
-    """Wait for the end of standard input, and exit at once. Jobs tolerate that, and the JVM follows."""
+    """Block until standard input is closed, and then exit the process immediately.
+
+    This is safe because jobs tolerate being killed. Spark's JVM then exits too.
+    """
     while os.read(sys.stdin.fileno(), 1):
         pass
     os._exit(FAILED)

@@ -1,6 +1,7 @@
-"""Stores which gaps of a queue the archive's owner has cleared.
+"""Remembers which gaps of an archive the user has cleared (dismissed).
 
-The gaps themselves are committed with the batches. This is a file of its own, so clearing disturbs no running job.
+A gap is a record of missing messages. The archive job commits gaps together with its batches. The cleared state is kept
+in a separate file, so clearing a gap does not disturb a running job.
 """
 
 from datetime import datetime
@@ -13,14 +14,17 @@ from forebay_spark.storage import Storage
 
 
 class ClearedGaps:
-    """The number of the last cleared gap, for each Store of a queue. Methods raise `OSError`."""
+    """Stores which records of missing messages (gaps) the user has cleared, for each Store of a queue.
+
+    It keeps the number of the last cleared gap. Methods raise `OSError`.
+    """
 
     def __init__(self, storage: Storage, layout: QueueLayout) -> None:
         self._storage = storage
         self._layout = layout
 
     def last(self, progress: Progress) -> int:
-        """Return the number of the last cleared gap, or 0."""
+        """Return the number of the last gap (record of missing messages) that the user has cleared, or 0."""
         file = self._file(progress)
         try:
             return int(self._storage.read(file)) if progress.gaps else 0
@@ -30,15 +34,23 @@ class ClearedGaps:
             return 0
 
     def remaining(self, progress: Progress) -> tuple[Gap, ...]:
-        """Return the gaps that are not cleared."""
+        """Return a queue's gaps (records of missing messages) that the user has not cleared."""
         last = self.last(progress)
         return tuple(gap for gap in progress.gaps if gap.number > last)
 
     def clear(self, progress: Progress, until: datetime | None = None) -> None:
-        """Clear all gaps, or those that were found up to a time."""
+        """Mark a queue's gaps (records of missing messages) as cleared, so they are no longer reported.
+
+        With `until`, clear only the gaps that were found up to that time.
+        """
         if numbers := [gap.number for gap in self.remaining(progress) if until is None or gap.found_at <= until]:
             self._storage.write(self._file(progress), b"%d\n" % max(numbers))
 
     def _file(self, progress: Progress) -> Location:
-        """Name the file after the claim, which outlasts a new name of the Store and a conversion."""
+        """Return the file that records which reports of missing messages (gaps) the user has cleared.
+
+        There is one file for each queue of each Store. Its name is a hash of the owner name under which the archive
+        reads the queue. That name stays the same when the Store is renamed or the archive is converted to a Delta
+        table.
+        """
         return self._layout.work / "cleared" / sha256(progress.claim.encode()).hexdigest()[:16]

@@ -11,9 +11,12 @@ from forebay_spark.connector.ranges import LEVEL_POSITIONS
 
 TIMESTAMP = pa.timestamp("us", "UTC")
 LEVEL_BITS = LEVEL_POSITIONS.bit_length() - 1
-"""A position's bits above these are the rank of its priority level."""
+"""Number of low bits of a message's queue position that number it within its priority level.
+
+The higher bits are the rank of that level.
+"""
 PARTITION_COLUMNS = ("queue", "date")
-"""These are directory names, and are not stored in the files."""
+"""Names of the partition columns. Their values are in the directory names, and are not stored in the files."""
 PARQUET_FILE_SCHEMA = pa.schema(
     [
         ("position", pa.int64()),
@@ -35,7 +38,10 @@ TABLE_SCHEMA = pa.schema(
         ("body_error", pa.string()),
     ]
 )
-"""The columns of every Delta table, which its typed columns follow. Converted files lack the last three."""
+"""The columns that every archive Delta table has. The columns parsed from message bodies follow them.
+
+Files that were converted from a Parquet archive lack `store`, `incarnation` and `body_error`.
+"""
 
 _PLAIN_LAYOUTS = {
     pa.large_string(): pa.string(),
@@ -72,27 +78,39 @@ def arrow_type(kind: ColumnType) -> pa.DataType:
 
 
 def typed_schema(columns: Sequence[Column]) -> pa.Schema:
-    """Return the schema of the typed columns that are stored."""
+    """Return the Arrow schema of the stored columns that are parsed or computed from message bodies."""
     return pa.schema([(column.name, arrow_type(column.type)) for column in columns if not column.hidden])
 
 
 def full_schema(columns: Sequence[Column], optional: Collection[str] = ()) -> pa.Schema:
-    """Return the schema of a new table with these typed columns, and some of `OPTIONAL_COLUMNS`."""
+    """Return the Arrow schema of a new archive table.
+
+    It has the fixed columns, the `columns` derived from message bodies, and those `OPTIONAL_COLUMNS` that `optional`
+    names.
+    """
     schema = pa.schema([*TABLE_SCHEMA, *typed_schema(columns)])
     return pa.schema([*schema, *(field for name, field in optional_fields(schema).items() if name in optional)])
 
 
 def optional_fields(schema: pa.Schema) -> dict[str, pa.Field]:
-    """Return the field that each of `OPTIONAL_COLUMNS` has in a table or file, or will have once a message needs it."""
+    """Return the Arrow field of each column in `OPTIONAL_COLUMNS`, keyed by the column's standard name.
+
+    Each field has the name that the column has in `schema`, which may end in extra underscores. If `schema` lacks the
+    column, the field is the one to add when the first message needs that column.
+    """
     return {name: pa.field(_stored_name(schema, name, kind), kind) for name, kind in OPTIONAL_COLUMNS.items()}
 
 
 def _stored_name(schema: pa.Schema, name: str, kind: pa.DataType) -> str:
-    """Identify a column by its type, since no typed column has binary fields. A typed column keeps its name."""
+    """Return the name that an optional column, such as `message_properties`, has or will get in a schema.
+
+    If a user-defined column already uses the standard name, underscores are appended. The two can be told apart by
+    type, because optional columns have binary fields and user-defined columns do not.
+    """
     for field in schema:
         if field.name.rstrip("_") == name and holds(field.type, kind):
             return str(field.name)
-    taken = {each.lower() for each in schema.names}
+    taken = {stored.lower() for stored in schema.names}
     while name in taken:
         name += "_"
     return name
@@ -113,7 +131,11 @@ def nullable(kind: pa.DataType) -> pa.DataType:
 
 
 def holds(stored: pa.DataType, wanted: pa.DataType) -> bool:
-    """Return whether a stored type is the wanted one, apart from added struct fields and the layout in memory."""
+    """Return whether a table column of the Arrow type `stored` can be used as the type `wanted`.
+
+    The types must be equal, with two exceptions: `stored` may have extra struct fields, and the memory layouts may
+    differ.
+    """
     if pa.types.is_struct(stored) and pa.types.is_struct(wanted):
         members = {field.name: field.type for field in stored}
         return all(field.name in members and holds(members[field.name], field.type) for field in wanted)
@@ -125,7 +147,10 @@ def holds(stored: pa.DataType, wanted: pa.DataType) -> bool:
 
 
 def conform(rows: pa.RecordBatch, schema: pa.Schema) -> pa.RecordBatch:
-    """Return rows in a schema, whichever engine wrote them, with nulls in the columns that were added later."""
+    """Cast a record batch to `schema`, and fill the columns that the batch lacks with nulls.
+
+    The rows may come from a file that another Delta engine has written.
+    """
     arrays = _conform_fields(dict(zip(rows.schema.names, rows.columns, strict=True)), schema, len(rows))
     return pa.RecordBatch.from_arrays(arrays, schema=schema)
 
@@ -141,7 +166,7 @@ def _conform_fields(arrays: Mapping[str, pa.Array], fields: Iterable[pa.Field], 
 
 
 def conform_array(values: pa.Array, kind: pa.DataType) -> pa.Array:
-    """Convert values as `conform` does."""
+    """Cast values to a type. Struct fields that the values lack become null."""
     if values.type != kind and pa.types.is_struct(kind):
         members = dict(zip(values.type.names, values.flatten(), strict=True))
         arrays = _conform_fields(members, kind, len(values))
@@ -156,5 +181,5 @@ def with_columns(rows: pa.RecordBatch, columns: Mapping[str, pa.Array]) -> pa.Re
 
 def utc_dates(times: pa.Array) -> pa.Array:
     """Return the dates of timestamps or dates."""
-    # Without its zone, the conversion needs no time zone database.
+    # Dropping the time zone first makes the conversion independent of the time zone database.
     return (times.cast(pa.timestamp("us")) if times.type == TIMESTAMP else times).cast(pa.date32())

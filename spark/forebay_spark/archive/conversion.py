@@ -1,4 +1,4 @@
-"""Turns an archive in the format `parquet` into a Delta table, without copying its files."""
+"""Converts an archive of plain Parquet files into a Delta table, without copying the files."""
 
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -24,7 +24,12 @@ from forebay_spark.errors import BusyError, OptionError
 
 
 def convert_archive(destination: Destination) -> dict[str, int]:
-    """Convert an archive unless that is done, and return the size of the table. Raises `ForebayError` or `OSError`."""
+    """Convert a Parquet archive to a Delta table, unless it already is one.
+
+    Return the table's numbers of queues, files and rows.
+
+    Raises `ForebayError` or `OSError`.
+    """
     if not has_commits(destination):
         _convert(destination)
     log = DeltaLog(destination)
@@ -42,12 +47,14 @@ def _convert(destination: Destination) -> None:
     check_table_location(destination)
     storage.check_fencing(root)
     with ExitStack() as locks:
-        ledgers = [ParquetLedger(destination, each, locks.enter_context(storage.lock(each.work))) for each in layouts]
+        ledgers = [
+            ParquetLedger(destination, layout, locks.enter_context(storage.lock(layout.work))) for layout in layouts
+        ]
         actions, transactions = [], []
         for layout, ledger in zip(layouts, ledgers, strict=True):
             _check_own_files(destination, layout)
             actions += _add_actions(destination, layout.queue, ledger.parts())
-        # Only now, so that an unreadable file leaves a working Parquet archive.
+        # Mark the queues as converted only now, so that an unreadable file leaves a working Parquet archive.
         for layout, ledger in zip(layouts, ledgers, strict=True):
             ledger.commit(replace(ledger.progress, converted=True))
             progress = replace(ledger.progress, converted=False, revision="")
@@ -59,14 +66,17 @@ def _convert(destination: Destination) -> None:
 
 
 def _check_own_files(destination: Destination, layout: QueueLayout) -> None:
-    """Refuse the Parquet files of other programs. The table would omit their rows, and a vacuum could delete them."""
+    """Raise `ArchiveError` if a queue's directory has Parquet files that the archive job did not write.
+
+    The converted Delta table would omit their rows, and a vacuum could delete them.
+    """
     for file in destination.storage.files(layout.data):
         if file.location.path.match("[!._]*.parquet") and not find_parts([file]):
             raise ArchiveError(f"{file.location} was not written by the archive job: move it out of the archive")
 
 
 def _add_actions(destination: Destination, queue: str, parts: list[Part]) -> list[tuple[AddAction, set[str]]]:
-    """Return the action for each file, and its optional columns."""
+    """Return the Delta `add` action for each Parquet file, together with the optional columns that the file has."""
     files = destination.arrow_files()
     file_system = files.open()
 

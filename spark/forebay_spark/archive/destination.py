@@ -1,4 +1,4 @@
-"""What the two formats of an archive have in common: the means to write one, and the interface of its commits."""
+"""The parts that both archive formats share: the write destination, and the interfaces for commits."""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager
@@ -23,31 +23,40 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 Count = Callable[[Mapping[str, int]], None]
-"""Adds to the job's totals."""
+"""A callback that adds amounts to the archive job's counters, given a mapping of counter name to amount."""
 
 
 class RulesChangedError(JobError):
-    """A table's constraints, columns or gaps changed while a batch was written, so it must be written again."""
+    """The table changed while a batch of messages was being written, so the batch must be written again.
+
+    The change was to the table's constraints, its columns, or its record of missing messages.
+    """
 
 
 @dataclass(frozen=True)
 class Destination:
-    """The location of an archive, and the means to write there."""
+    """The location of an archive, with the storage client and the task runner that write to it."""
 
     root: Location
     storage: Storage
     run_tasks: TaskRunner = run_here
     file_bytes: int = 128 << 20
-    """Target size of a file."""
+    """Target size of a data file, in bytes."""
     spark: "SparkSession | None" = None
-    """The session whose settings for S3 apply."""
+    """The Spark session from which S3 endpoints and credentials are taken, or None without Spark."""
     driver_files: ArrowFiles | None = None
-    """Replaces Arrow's own client. Tasks must then run on the driver."""
+    """A file system to use instead of Arrow's own, or None.
+
+    It works only on the Spark driver, so tasks must run there if it is set.
+    """
     evaluators: EvaluatorCache = field(default_factory=EvaluatorCache)
 
     @classmethod
     def open(cls, root: Location, spark: "SparkSession | None") -> Self:
-        """Access a location. Without a session, tasks run in this process. Raises as `open_storage` does."""
+        """Open the storage at a location.
+
+        Without a session, tasks run in this process. Raises as `open_storage` does.
+        """
         storage = open_storage(spark, root, commits=True)
         return cls(root, storage, SparkRunner(spark) if spark else run_here, spark=spark)
 
@@ -60,16 +69,19 @@ class Destination:
             return count_cores(self.spark)
 
     def check_rules(self, rules: TableRows) -> None:
-        """Raise `OptionError` unless Spark can evaluate the expressions and constraints."""
+        """Raise `OptionError` unless Spark can evaluate a table's computed columns and constraints."""
         if rules.needs_sql:
             self.evaluators.get(self.spark, rules)
 
     def run_rows(self, rules: TableRows | None, tasks: Sequence[RowTask[T]]) -> list[T]:
-        """Run tasks, as a DataFrame if the rules have SQL."""
+        """Run tasks that write rows. They run as a DataFrame if the table has SQL expressions to evaluate."""
         return self.evaluators.get(self.spark, rules)(tasks) if rules and rules.needs_sql else self.run_tasks(tasks)
 
     def table_target(self, queue: str) -> Target:
-        """Return a queue's directory in a table. Files there do not count until they are committed."""
+        """Return the directory in which tasks write a queue's new data files for a Delta table.
+
+        The files become part of the table only when they are committed.
+        """
         return Target(self.arrow_files(), QueueLayout(self.root, queue).table_data, by_date=True)
 
     def arrow_files(self) -> ArrowFiles:
@@ -77,36 +89,46 @@ class Destination:
         return self.driver_files or arrow_files(self.root, self.spark)
 
     def merge(self, task: MergeTask) -> DataFile:
-        """Run a merge, and return its verified result."""
+        """Run a task that merges data files into one, and return the new file after verifying its row count."""
         (written,) = self.run_tasks([task])
         (merged,) = verify_files(task.target.files, [written])
         return merged
 
 
 class Ledger(Protocol):
-    """The commits of one source. After any error it must be opened again, because the outcome may be unknown."""
+    """Commits the data files of one queue to an archive, and tracks how far that queue is archived.
+
+    After any error, open a new ledger, because it may be unknown whether the last commit succeeded.
+    """
 
     @property
     def progress(self) -> Progress:
-        """What was last loaded or committed."""
+        """The record of how far this queue is archived, as last loaded or committed."""
 
     def refresh(self) -> None:
-        """Repair what other engines have undone, and adopt the gaps that this has added to `progress`."""
+        """Repair the commits that other engines have undone, and record any lost messages in `progress`."""
 
     def rules(self) -> TableRows | None:
-        """Return how messages become the rows of the next commit; None in the format `parquet`."""
+        """Return the settings for converting messages to table rows in the next commit.
+
+        Return None for an archive of plain Parquet files, which has no such settings.
+        """
 
     def target(self) -> Target:
-        """Return where to write the files of the next commit."""
+        """Return the directory in which tasks write the data files for the next commit."""
 
     def check_current(self) -> None:
-        """Raise `BusyError` if another run has committed since `progress`."""
+        """Raise `BusyError` if another run of the job has archived more of this queue than `progress` says."""
 
     def commit(self, progress: Progress, files: Sequence[DataFile] = ()) -> None:
-        """Add the files and replace the progress, atomically and durably. Raises as `check_current` does."""
+        """Add data files to the archive, and record how far the queue is now archived.
+
+        Both changes are made atomically and durably. Raises `BusyError` if another run of the job has committed
+        meanwhile.
+        """
 
     def compact(self, count: Count) -> None:
-        """Merge the source's small files, unless `Archive.maintain` does."""
+        """Merge this queue's small files, unless `Archive.maintain` merges those of all queues."""
 
 
 class Archive(Protocol):
@@ -114,16 +136,25 @@ class Archive(Protocol):
 
     @property
     def found_gaps(self) -> Collection[Gap]:
-        """The gaps that this run has recorded apart from its batches."""
+        """The losses of archived data that this run of the job has discovered.
+
+        They occur when another Delta writer undoes a commit.
+        """
 
     def begin_round(self, sources: Collection[Source], seconds: float) -> None:
-        """Let the next commit wait for a batch of each of these sources, at most for some time. It does not block."""
+        """Start a pass over the queues: the next commit waits up to `seconds` for a batch from each one.
+
+        This call does not block.
+        """
 
     def end_turn(self, source: Source) -> None:
-        """Stop waiting for a source in this round."""
+        """Tell the next commit not to wait for a batch of messages from this queue.
+
+        Several queues can share one commit, which normally waits for a batch from each of them.
+        """
 
     def open(self, source: Source, positions: pb.GetPositionsResponse) -> AbstractContextManager[Ledger]:
-        """Load the progress of a source, or record a new one."""
+        """Load the record of how far a queue has been archived, or create a new one."""
 
     def maintain(self, count: Count, stopping: Callable[[], bool]) -> None:
-        """Do the housekeeping that concerns the whole archive."""
+        """Do housekeeping for the whole archive, such as merging small files and deleting expired ones."""

@@ -23,29 +23,32 @@ from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ArrowFiles
 
 ROW_GROUP_BYTES = 32 << 20
-"""Uncompressed rows that a task buffers, for all dates together."""
+"""Maximum bytes of uncompressed rows that a task buffers, for all dates together."""
 MAX_OPEN_FILES = 16
 MAX_BATCH_ROWS = 8192
 FOOTER_READERS = 8
 UNIQUE_NAME = re.compile(r"part-[0-9a-f]{32}\.parquet")
-"""Matches the names that tasks give their files."""
+"""Matches the random names that Spark tasks give to new Parquet files."""
 _HEADER_COLUMNS = ("headers.key_value.key", "headers.key_value.value")
 
 
 @dataclass(frozen=True)
 class Target:
-    """Where tasks put their files. Each gets a new name, so a repeated task overwrites nothing."""
+    """The directory to which tasks write. Each file gets a new name, so a repeated task overwrites nothing."""
 
     files: ArrowFiles
     directory: Location
     by_date: bool
     """Whether the files go into `date=` directories."""
     tag: str = ""
-    """The hexadecimal digits with which the files' names begin, so that those of a failed job can be found."""
+    """A hexadecimal prefix for the random part of each file name.
+
+    If a Spark job fails, the files that it left behind can be found by this prefix.
+    """
 
 
 class WrittenFile(NamedTuple):
-    """A file as its task reports it."""
+    """A task's report of a file that it has written."""
 
     location: Location
     date: date
@@ -53,7 +56,7 @@ class WrittenFile(NamedTuple):
 
 
 class DataFile(NamedTuple):
-    """A file as the driver has found it."""
+    """A data file whose size and Parquet footer the driver has read."""
 
     location: Location
     date: date
@@ -62,13 +65,16 @@ class DataFile(NamedTuple):
 
     @property
     def optional_columns(self) -> set[str]:
-        """The `OPTIONAL_COLUMNS` that it has."""
+        """The names of the optional archive columns, such as the message properties, that this file contains."""
         types = self.footer.schema.to_arrow_schema().types
         return {name for name, kind in OPTIONAL_COLUMNS.items() if kind in types}
 
 
 class FileWriter:
-    """Writes rows to one file per date, in the order given. `written` lists the files after the block."""
+    """Writes rows to separate files for each date, in the order given.
+
+    `written` lists the files after the `with` block.
+    """
 
     def __init__(self, target: Target, max_file_bytes: float = float("inf")) -> None:
         self._target = target
@@ -179,7 +185,7 @@ def sync(*paths: Path) -> None:
 
 @contextmanager
 def open_parquet(files: ArrowFiles, file_system: Any, location: Location) -> Iterator[pq.ParquetFile]:
-    """Open a file that any engine may have written. Raises `OSError` or `ArchiveError`."""
+    """Open a Parquet file, which another program may have written. Raises `OSError` or `ArchiveError`."""
     try:
         with file_system.open_input_file(files.path(location)) as stream:
             # In nanoseconds, Spark's timestamps would overflow outside the years 1677 to 2262.
@@ -201,7 +207,10 @@ def read_batches(
 def read_columns(
     file: pq.ParquetFile, schema: pa.Schema, partition: Mapping[str, object] | None = None
 ) -> Iterator[pa.RecordBatch]:
-    """Yield a file's rows in a schema, with the values of its partition, and null in the columns that it lacks."""
+    """Yield the rows of a Parquet file, converted to `schema`.
+
+    Partition columns get their values from `partition`. Other columns that the file lacks are null.
+    """
     names = {name.lower() for name in schema.names}
     for rows in read_batches(file, [name for name in file.schema_arrow.names if name.lower() in names]):
         constants = {name: pa.repeat(value, len(rows)) for name, value in (partition or {}).items()}
@@ -209,7 +218,10 @@ def read_columns(
 
 
 def has_all_bodies(files: ArrowFiles, file_system: Any, location: Location) -> bool:
-    """Return whether a file's footer proves that no body is null. Raises as `open_parquet` does."""
+    """Return whether a Parquet file's statistics show that its `body` column has no nulls.
+
+    Raises the same errors as `open_parquet`.
+    """
     with open_parquet(files, file_system, location) as file:
         groups = map(file.metadata.row_group, range(file.num_row_groups))
         chunks = (group.column(index) for group in groups for index in range(group.num_columns))
@@ -220,7 +232,7 @@ def has_all_bodies(files: ArrowFiles, file_system: Any, location: Location) -> b
 
 
 def read_footer(files: ArrowFiles, file_system: Any, location: Location, day: date) -> DataFile:
-    """Describe a file. Raises `OSError` or `ArchiveError`."""
+    """Read the size and the Parquet footer of a file. Raises `OSError` or `ArchiveError`."""
     try:
         with file_system.open_input_file(files.path(location)) as file:
             return DataFile(location, day, file.size(), pq.read_metadata(file))
@@ -229,7 +241,10 @@ def read_footer(files: ArrowFiles, file_system: Any, location: Location, day: da
 
 
 def verify_files(files: ArrowFiles, written: list[WrittenFile]) -> list[DataFile]:
-    """Check that the driver finds all rows that tasks have written. Raises `UnsharedPathError` or as `read_footer`."""
+    """Check that the driver can read each file that the tasks wrote, and that its row count is right.
+
+    Raises `UnsharedPathError` if a file is missing, or any error of `read_footer`.
+    """
     file_system, found = files.open(), []
     for location, day, rows in written:
         try:

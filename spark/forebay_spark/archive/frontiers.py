@@ -1,10 +1,13 @@
-"""Tells a table's streams up to which time of receipt each source is archived.
+"""Tells streaming readers of a table up to which receive time each queue has been archived.
 
-These are files beside the log, so an idle queue adds no version to the table.
+That time is called the queue's frontier. Frontiers are stored in files outside the Delta log, so that an idle queue
+adds no table versions.
 
-A stream reads the frontiers before it loads the table, and takes no row beyond the earliest. Otherwise its watermark
-would drop the rows of a source that is archived late. Each frontier has a deadline for that wait, which a failing
-source extends only `MAX_ATTEMPTS` times.
+A streaming query reads the frontiers before it loads the table, and reads no row that is later than the earliest
+frontier. Otherwise its watermark would advance, and drop the rows of a queue that is archived late.
+
+Each frontier also has a deadline, which limits how long queries wait for that queue. While archiving the queue keeps
+failing, the deadline is extended at most `MAX_ATTEMPTS` times.
 """
 
 import json
@@ -20,30 +23,42 @@ from forebay_spark.storage import Storage
 DIRECTORY = "_forebay_frontiers"
 HEARTBEAT_SECONDS = 60.0
 MAX_ATTEMPTS = 2
-"""Consecutive attempts that restart the wait of streams. Otherwise a failing source would block them forever."""
+"""Maximum number of times in a row that readers are told to wait for a queue that makes no progress.
+
+Without this limit, a queue that cannot be archived would block streaming queries forever.
+"""
 
 
 class Frontier(NamedTuple):
-    """The state of one queue of one Store. Times are in seconds since the epoch, by the archive's clock."""
+    """The receive time up to which one queue of one Store is archived.
+
+    Times are in seconds since the epoch, by the archive job's clock.
+    """
 
     store: str
     queue: str
     complete_until: float
-    """The table has all messages that were received before this time."""
+    """The time before which all received messages are in the table."""
     due: float
-    """The time by which a working archive writes this file again."""
+    """The deadline by which a working archive job will report on this queue again.
+
+    It limits how long streaming queries wait for the queue.
+    """
     attempts: int = 0
-    """How often `due` was put off since the source last made progress."""
+    """Number of times in a row that the archive job has postponed the deadline `due` without progress."""
 
     def encode(self) -> bytes:
-        """Return the file's contents."""
+        """Serialize this record of how far a queue is archived, as one line of JSON."""
         fields = {"store": self.store, "queue": self.queue, "completeUntil": self.complete_until, "due": self.due}
         fields |= {"attempts": self.attempts} if self.attempts else {}
         return json.dumps(fields).encode() + b"\n"
 
     @classmethod
     def decode(cls, data: bytes) -> Self | None:
-        """Parse a file's contents. A damaged one is None, and the archive's next round replaces it."""
+        """Parse the file that says how far a queue is archived.
+
+        Return None if the file is damaged; the archive's next pass replaces it.
+        """
         try:
             fields = json.loads(data)
             times = float(fields["completeUntil"]), float(fields["due"])
@@ -54,14 +69,17 @@ class Frontier(NamedTuple):
 
 
 def read_frontiers(storage: Storage, root: Location) -> Iterator[Frontier]:
-    """Yield the frontiers of a table. Raises `OSError`."""
+    """Yield one record per archived queue, which says up to which receive time the queue is in the table.
+
+    Raises `OSError`.
+    """
     for file in storage.files(root / DIRECTORY):
         if file.location.path.match("[!._]*.json") and (frontier := _read(storage, file.location)):
             yield frontier
 
 
 class FrontierWriter:
-    """Keeps the frontier of one source. Methods raise `OSError`."""
+    """Writes the file that tells streaming readers how far one queue is archived. Methods raise `OSError`."""
 
     def __init__(self, storage: Storage, root: Location, source: Source, interval: float) -> None:
         name = sha256(json.dumps([source.store, source.queue]).encode()).hexdigest()[:32]
@@ -74,23 +92,33 @@ class FrontierWriter:
         self._written = 0.0
 
     def announce(self) -> None:
-        """Make streams wait for this source. A job does so for all of its sources before it commits any."""
+        """Tell streaming queries on the table that this queue is being archived, so they wait for its messages.
+
+        The archive job calls this for all of its queues before it commits any batch.
+        """
         if stored := _read(self._storage, self._file):
             self._complete_until, self._attempts = stored.complete_until, stored.attempts
         self.note_attempt()
 
     def note_attempt(self) -> None:
-        """Make streams wait for a batch that begins, also after an outage."""
+        """Extend the deadline until which streaming readers wait for this queue to be archived.
+
+        Call this before archiving a batch. The deadline may have passed during an outage, and this makes readers wait
+        again.
+        """
         if self._attempts < MAX_ATTEMPTS and self._needs_heartbeat():
             self._write(self._complete_until, self._attempts + 1)
 
     def note_commit(self) -> None:
-        """Keep streams waiting during a long backlog."""
+        """Postpone the deadline until which streaming queries wait for this queue to be archived.
+
+        Call this after each commit, so that the queries keep waiting while the job works through a long backlog.
+        """
         if self._attempts or self._needs_heartbeat():
             self._write(self._complete_until, 0)
 
     def complete(self, until: float) -> None:
-        """Record that everything before a time is committed."""
+        """Record that all of the queue's messages received before `until` are committed."""
         self._write(until, 0)
 
     def _needs_heartbeat(self) -> bool:

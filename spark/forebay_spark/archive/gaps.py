@@ -1,4 +1,4 @@
-"""The gaps of an archive: messages or changes that are missing from it. No I/O."""
+"""Defines gaps, which are the records of messages or changes that an archive is missing. No I/O."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -9,11 +9,14 @@ from typing import Any, Self
 from forebay.util.plurals import Count
 
 MAX_GAPS = 100
-"""Gaps that stay apart for one queue. Their record is written again with each batch."""
+"""Maximum number of separate reports of missing messages (gaps) per queue.
+
+Beyond this, older reports are merged. The list must stay small because it is rewritten with every archived batch.
+"""
 
 
 class Cause(StrEnum):
-    """How another engine has undone a commit."""
+    """How another Delta writer undid a change to the archive: by overwriting a commit, or with a RESTORE."""
 
     TABLE_RESTORED = "tableRestored"
     COMMIT_OVERWRITTEN = "commitOverwritten"
@@ -22,27 +25,36 @@ class Cause(StrEnum):
 
 @dataclass(frozen=True)
 class Gap:
-    """Messages that were found missing at one time."""
+    """A record of messages that were found to be missing from the archive at one time."""
 
     found_at: datetime
-    """In whole seconds."""
+    """The time at which the gap was found, in whole seconds."""
     messages: int
     """The number of missing messages, as far as they can be counted."""
     incarnation: str = ""
     positions: tuple[range, ...] = ()
-    """Ranges that contain the missing messages. Empty if they are unknown."""
+    """Ranges of queue positions that contain the missing messages. Empty if the positions are unknown."""
     replaced: bool = False
-    """Whether the queue was restored or created again, which may have removed any number of messages."""
+    """Whether the messages are missing because the queue was restored or recreated.
+
+    In that case, any number of messages may have been lost.
+    """
     number: int = 0
-    """Counts the gaps of a queue from 1."""
+    """Sequence number of the gap within its queue, starting at 1."""
     cause: str = ""
-    """A `Cause`. Empty if the messages left their queue before they were archived."""
+    """How another Delta writer caused the loss, as a `Cause` value.
+
+    It is empty if the messages were instead removed from their queue before they could be archived.
+    """
     version: int = 0
-    """The version of the table that has the cause."""
+    """The Delta table version involved in the loss: the overwritten commit, or the RESTORE commit."""
 
     @property
     def explanation(self) -> str:
-        """What the cause has done, and how to get the rows back. Empty without a cause."""
+        """A text for the user that says why the archived data is missing and how to recover it.
+
+        It is empty if `cause` is empty.
+        """
         if self.cause == Cause.TABLE_RESTORED:
             removed = Count(self.messages, "archived message")
             return (
@@ -64,13 +76,13 @@ class Gap:
         return ""
 
     def to_json(self) -> dict[str, Any]:
-        """Return the stored form."""
+        """Return this record of missing messages as a dict for storing as JSON."""
         return {
             "number": self.number,
             "foundAt": f"{self.found_at:%Y-%m-%dT%H:%M:%SZ}",
             "messages": self.messages,
             "incarnation": self.incarnation,
-            "positions": [[each.start, each.stop] for each in self.positions],
+            "positions": [[span.start, span.stop] for span in self.positions],
             "replaced": self.replaced,
             **({"cause": self.cause, "version": self.version} if self.cause else {}),
         }
@@ -91,7 +103,11 @@ class Gap:
 
 
 def append_gap(gaps: Sequence[Gap], gap: Gap, cleared: int) -> tuple[Gap, ...]:
-    """Number a gap and add it. Beyond `MAX_GAPS`, two old ones are merged, but not across the number `cleared`."""
+    """Number a new gap (a record of missing messages), and return `gaps` with it appended.
+
+    If that makes more than `MAX_GAPS`, two of the oldest gaps are merged into one. The user has dismissed the gaps
+    numbered up to `cleared`, and these are never merged with a later gap.
+    """
     result = [*gaps, replace(gap, number=gaps[-1].number + 1 if gaps else 1)]
     if len(result) > MAX_GAPS:
         at = int(result[0].number <= cleared < result[1].number)

@@ -1,13 +1,18 @@
-"""Commits to an archive in the format `parquet`, so that a run that has lost its lock can do no harm.
+"""Commits batches of messages to an archive of plain Parquet files.
 
-Only the progress record changes by compare-and-swap; a move or a delete may arrive at any later time. So a move is
-recorded before it is made, and every later run completes it: a name gets one content, whoever writes it and when.
-A name that was deleted is never used for other rows.
+The commits are safe even if an earlier run of the job has lost its lock, and its requests still arrive late. The
+progress record, which says how far a queue is archived, is protected by compare-and-swap. Moving and deleting files
+cannot be protected in that way, so two rules make a late request harmless:
+
+- Each move is listed in the progress record before it is made, and any later run completes it. A file name therefore
+  gets the same content, whichever run moves the file.
+- The name of a deleted file is never used for other rows.
 
 A batch takes four steps. If the job is killed after one of them, the next run continues as follows:
 
 1. Executors write to the staging directory, and the driver checks the row counts. The next run deletes the files.
-2. The driver lists the files in the record, and moves them into place. The next run completes the moves and the commit.
+2. The driver lists the files in the progress record, and moves them into place. The next run completes the moves and
+   the commit.
 3. The driver replaces the record again, which commits the batch. The next run repeats step 4.
 4. The driver removes the batch from the queue.
 """
@@ -44,7 +49,11 @@ class ParquetArchive:
     found_gaps = ()
 
     def __init__(self, destination: Destination, *, fenced: bool) -> None:
-        """`fenced` is false for a server without conditional writes, where only the lock excludes other runs."""
+        """Create the archive object.
+
+        `fenced` says whether the storage supports conditional writes. Without them, only the lock keeps other runs from
+        writing.
+        """
         self._destination = destination
         self._fenced = fenced
 
@@ -52,11 +61,14 @@ class ParquetArchive:
         """Do nothing: each queue commits by itself."""
 
     def end_turn(self, source: Source) -> None:
-        """Do nothing."""
+        """Do nothing, because a Parquet archive commits each queue separately.
+
+        In a Delta table, this call tells a shared commit to stop waiting for the queue.
+        """
 
     @contextmanager
     def open(self, source: Source, positions: pb.GetPositionsResponse) -> Iterator["ParquetLedger"]:
-        """Lock a queue's directory, and complete what an earlier run has begun."""
+        """Lock a queue's directory, complete any interrupted commit, and yield the object that commits its batches."""
         layout = QueueLayout(self._destination.root, source.queue)
         with self._destination.storage.lock(layout.work) as check_lock:
             if is_table(self._destination.storage, layout.root):  # it would never list this run's files
@@ -74,7 +86,10 @@ class ParquetArchive:
 
 
 class ParquetLedger:
-    """The commits of one queue. The constructor fences earlier runs, and leaves only the committed files."""
+    """Commits the batches of one queue to a Parquet archive.
+
+    The constructor fences earlier runs, and deletes their uncommitted files.
+    """
 
     def __init__(
         self, destination: Destination, layout: QueueLayout, check_lock: Callable[[], None], *, fenced: bool = True
@@ -115,19 +130,22 @@ class ParquetLedger:
         """Do nothing: no other engine writes this format."""
 
     def rules(self) -> None:
-        """Return None: the files have no typed columns."""
+        """Return None: in the format `parquet`, no columns are parsed from message bodies."""
 
     def target(self) -> Target:
-        """Return the staging directory."""
+        """Return the staging directory, in which tasks write new files until a commit moves them into place."""
         return Target(self._destination.arrow_files(), self._layout.staging, by_date=False)
 
     def check_current(self) -> None:
-        """Compare the record's version."""
+        """Raise `ConflictError` if another job has changed the file that records how far the queue is archived."""
         if self._fenced and self._storage.version(self._layout.progress) != self._version:
             raise ConflictError.at(self._layout.progress)
 
     def commit(self, progress: Progress, files: Sequence[DataFile] = ()) -> None:
-        """Number the files, and move them into place."""
+        """Move new files from the staging directory into the archive, and record how far the queue is archived.
+
+        Each file is renamed to contain the batch number.
+        """
         numbers = [(progress.batch, index) for index in range(len(files))]
         self._publish(progress, files, list(map(part_name, numbers, numbers)))
 
@@ -157,7 +175,10 @@ class ParquetLedger:
         self._record(progress)
 
     def _complete_moves(self) -> None:
-        """Complete the moves of an earlier run. If someone has deleted a staged file, undo them instead."""
+        """Finish moving the staged files into the data directory, after an earlier run was interrupted.
+
+        If one of the files no longer exists, undo the operation instead by deleting the files that were already moved.
+        """
         layout, moves, pending = self._layout, self.progress.moves, self.progress.pending or self.progress
         for move in moves:
             if self._storage.exists(layout.staging / move.staged):
@@ -183,7 +204,11 @@ class ParquetLedger:
             )
 
     def _delete_leftovers(self, found: Sequence[Part]) -> None:
-        """Delete the inputs of an interrupted merge, and the files of an earlier release's uncommitted batch."""
+        """Delete the Parquet files in `found` that are not part of the archive.
+
+        These are the inputs of a merge that was interrupted, and files that an earlier release wrote but never
+        committed.
+        """
         for part in set(found).difference(current_parts(found, self.progress.batch)):
             self._check_lock()
             self._storage.delete(part.location)
@@ -199,7 +224,7 @@ class ParquetLedger:
 
 
 def date_of(part: Part) -> date:
-    """Return the date of a file's directory. Raises `ArchiveError`."""
+    """Return the date in the name of the `date=` directory that holds a file. Raises `ArchiveError`."""
     try:
         return date.fromisoformat(part.location.parent.name.removeprefix(DATE_PREFIX))
     except ValueError:

@@ -1,4 +1,7 @@
-"""The record of how far a queue has been archived. Replacing it commits a batch."""
+"""Defines the stored record of how far a queue has been archived.
+
+A batch of messages counts as committed once this record has been replaced with one that includes the batch.
+"""
 
 import json
 import re
@@ -16,15 +19,24 @@ from forebay_spark.storage import Storage
 
 VERSION = 1
 WORK = "_forebay"
-"""Directory of the records, locks and unfinished files. Readers of Parquet skip names that start with an underscore."""
+"""Name of the archive's directory for bookkeeping files, locks and unfinished data files.
+
+It starts with an underscore so that Parquet readers skip it.
+"""
 QUEUE_PREFIX = "queue="
 DATE_PREFIX = "date="
 CONVERTED = "delta"
-"""Stands in place of the version once an archive is converted, so that no release writes it as Parquet again."""
+"""The `version` value that marks a queue's progress file once its Parquet archive became a Delta table.
+
+When a Forebay release of any age sees this value, it refuses to write plain Parquet files to the archive.
+"""
 MAX_URI_IN_CLAIM = 200
 _MOVED_FILE = re.compile(r"(date=[0-9-]+/)?part-[0-9a-z-]+\.parquet")
 START_ELSEWHERE = "run `forebay store release QUEUE` and archive to another location"
-"""The last remedy for an archive that cannot continue. Its claim would keep the new archive from the queue."""
+"""The advice to give in an error if an archive cannot be continued, and a new one must be started.
+
+The queue must be released first, because the old archive still has the exclusive right to consume it.
+"""
 
 
 class ArchiveError(JobError):
@@ -33,92 +45,117 @@ class ArchiveError(JobError):
 
 @dataclass(frozen=True)
 class QueueLayout:
-    """The locations of one queue in an archive."""
+    """The paths of the directories and files that an archive uses for one queue."""
 
     root: Location
     queue: str
 
     @property
     def data(self) -> Location:
-        """Directory of the `date=` directories."""
+        """The queue's data directory, which contains its `date=` directories."""
         return self.root / f"{QUEUE_PREFIX}{self.queue}"
 
     @property
     def table_data(self) -> Location:
-        """Like `data`, for a Delta table's new files.
+        """The directory for the queue's new data files in a Delta table.
 
-        Colons are escaped as in Hive. The log names a file by a relative URI, in which Java takes them for a scheme.
+        Colons in the queue's name are escaped as `%3A`, as in Hive. The Delta log refers to files by relative URIs, and
+        Java would read the text before a colon as a URI scheme.
         """
         return self.root / f"{QUEUE_PREFIX}{self.queue.replace(':', '%3A')}"
 
     @property
     def work(self) -> Location:
-        """Directory of everything else."""
+        """The queue's working directory, with its progress records, staged files, rejected rows and lock."""
         return self.root / WORK / self.queue
 
     @property
     def progress(self) -> Location:
-        """The progress record."""
+        """The file that records how far the queue is archived, in the format `parquet`."""
         return self.work / "progress.json"
 
     @property
     def staging(self) -> Location:
-        """Directory that tasks write to, in the format `parquet`."""
+        """Directory in which tasks write new files before they are committed. Used by Parquet archives."""
         return self.work / "staging"
 
     @property
     def positions(self) -> Location:
-        """Directory of the records that a Delta table's commits refer to."""
+        """Directory of the numbered files that record how far the queue is archived in a Delta table.
+
+        The table's commits say which of these files is current.
+        """
         return self.work / "positions"
 
     @property
     def rejected(self) -> Location:
-        """Directory of the rows that a Delta table's constraints do not admit."""
+        """Directory for the rows that were kept out of the Delta table because they violate its constraints."""
         return self.work / "rejected"
 
 
 class Move(NamedTuple):
-    """A file that is to be put into place."""
+    """A pending move of a file from the staging directory to the data directory."""
 
     staged: str
-    """Relative to the staging directory."""
+    """The file's current path, relative to the staging directory."""
     final: str
-    """Relative to the queue's data directory."""
+    """The file's destination, relative to the queue's data directory."""
 
 
 @dataclass(frozen=True)
 class Progress:
-    """The contents of a progress record."""
+    """The stored record of how far one queue has been archived.
+
+    It includes the last committed batch, any reports of missing messages, and the owner name under which the archive
+    consumes the queue.
+    """
 
     claim: str
-    """Owner name of the claim on the queue."""
+    """The name under which the archive job claims (reserves) the queue in the Store.
+
+    While the job holds the claim, nobody else can remove messages from the queue.
+    """
     batch: int = 0
     """Number of the last committed batch. The first is 1."""
     ranges: QueueRanges | None = None
-    """Positions of that batch."""
+    """The queue positions that the last committed batch covers."""
     largest_body: int = 0
     """Size of the largest archived body in bytes."""
     committed_at: datetime | None = None
-    """When rows were last committed."""
+    """The time at which messages of this queue were last committed to the archive."""
     revision: str = ""
-    """Changes with every write of a Parquet archive's record. Earlier releases omit it."""
+    """A random ID that changes each time a Parquet archive's progress file is written.
+
+    It is empty in files that earlier Forebay releases wrote.
+    """
     moves: tuple[Move, ...] = ()
-    """Files that any run must put into place before it does anything else."""
+    """The files that still have to be moved from the staging directory to the data directory.
+
+    A job that loads this record must finish these moves before it does anything else.
+    """
     pending: "Progress | None" = None
-    """The record that follows once they are in place."""
+    """The progress record to store next, once all files in `moves` have been moved to the data directory."""
     converted: bool = False
     gaps: tuple[Gap, ...] = ()
-    """Oldest first, including those that were cleared."""
+    """The gaps (records of missing messages), oldest first, including those that were cleared."""
     includes_replays: bool = False
-    """Whether the last batch kept replayed messages, which a stream that reads ahead of the archive then does too."""
+    """Whether the job archived replayed messages in its last batch, rather than skipping them.
+
+    Replayed messages are those that were published again from this archive. Streaming queries that read directly from
+    the queue follow this setting, so that they return the same messages as the archive.
+    """
 
     @classmethod
     def initial(cls, root: Location) -> Self:
-        """Return the record of a new source. It is stored before the claim is taken, for the next run to take over."""
+        """Return the starting progress record for a queue that was never archived.
+
+        The record contains a new random name, under which the job claims (reserves) the queue in the Store. Save the
+        record before claiming the queue, so that a later run knows the name.
+        """
         return cls(f"{CLAIM_PREFIX}{uuid4().hex[:8]} at {root.uri[:MAX_URI_IN_CLAIM]}")
 
     def to_json(self) -> dict[str, Any]:
-        """Return the stored form."""
+        """Return this record of how far a queue is archived, as a dict for storing as JSON."""
         optional = {
             "committedAt": self.committed_at and self.committed_at.isoformat(),
             "revision": self.revision,
@@ -162,12 +199,12 @@ class Progress:
             raise ValueError("it is not a progress record") from None
 
     def encode(self) -> bytes:
-        """Return the file's contents."""
+        """Serialize this record of how far a queue is archived, as one line of JSON."""
         return json.dumps(self.to_json()).encode() + b"\n"
 
     @classmethod
     def decode(cls, data: bytes) -> Self:
-        """Parse a file's contents. Raises `ValueError`."""
+        """Parse the JSON file that records how far a queue is archived. Raises `ValueError`."""
         try:
             return cls.from_json(json.loads(data))
         except RecursionError:
@@ -175,14 +212,17 @@ class Progress:
 
 
 def read_progress(storage: Storage, layout: QueueLayout, *, has_parts: bool) -> Progress | None:
-    """Return a queue's record, or None if the archive has nothing of that queue. Raises `ArchiveError`."""
+    """Return the record of how far a queue is archived, or None if the archive has nothing of that queue.
+
+    Raises `ArchiveError`.
+    """
     return read_versioned_progress(storage, layout, has_parts=has_parts)[0]
 
 
 def read_versioned_progress(
     storage: Storage, layout: QueueLayout, *, has_parts: bool
 ) -> tuple[Progress, str] | tuple[None, None]:
-    """Return the result of `read_progress`, and the version of the file."""
+    """Return a queue's progress record and the version of its file, or two Nones. Raises `ArchiveError`."""
     remedy = f"restore it from a backup, or {START_ELSEWHERE}"
     try:
         data, version = storage.read_versioned(layout.progress)
@@ -196,7 +236,7 @@ def read_versioned_progress(
 
 
 def parquet_queues(storage: Storage, root: Location) -> list[str]:
-    """Return the queues that have a progress record or a data directory."""
+    """Return the names of the queues in a Parquet archive, found by their progress files and directories."""
     recorded = [name for name in storage.directories(root / WORK) if storage.exists(QueueLayout(root, name).progress)]
     stored = [name.removeprefix(QUEUE_PREFIX) for name in storage.directories(root) if name.startswith(QUEUE_PREFIX)]
     return sorted({*recorded, *stored})

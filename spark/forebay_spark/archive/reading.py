@@ -1,4 +1,7 @@
-"""Reads an archive in either format, with each message once even while it is being written or after a crash."""
+"""Reads the messages of an archive, which is either a Delta table or plain Parquet files.
+
+Each message is returned once, even while the archive job is writing or after it has crashed.
+"""
 
 import json
 from collections import defaultdict
@@ -56,14 +59,14 @@ def microseconds(moment: date) -> int:
 
 
 class TimeRange(NamedTuple):
-    """Times of receipt in microseconds since the epoch, without the end. The default is all times."""
+    """A half-open range of receive times, in microseconds since the epoch. The default covers all times."""
 
     start: int = -_UNBOUNDED
     end: int = _UNBOUNDED
 
     @classmethod
     def between(cls, since: date | None, until: date | None) -> "TimeRange":
-        """Return the range with these optional bounds."""
+        """Return the time range from `since` up to, but excluding, `until`. None leaves that end open."""
         return cls(microseconds(since) if since else -_UNBOUNDED, microseconds(until) if until else _UNBOUNDED)
 
     @classmethod
@@ -72,21 +75,24 @@ class TimeRange(NamedTuple):
         return cls(microseconds(day), microseconds(day) + _DAY)
 
     def overlaps(self, other: "TimeRange") -> bool:
-        """Return whether a time is in both ranges."""
+        """Return whether this time range and `other` have at least one instant in common."""
         return max(self.start, other.start) < min(self.end, other.end)
 
 
 class ArchiveFile(NamedTuple):
-    """A committed file."""
+    """A Parquet data file that is committed to an archive, with its queue and its range of receive times."""
 
     location: Location
     queue: str
     times: TimeRange
-    """Contains the times of all its rows."""
+    """A range that contains the receive times of all rows in the file."""
     lacks_bodies: bool = False
     """Whether some rows may have no body."""
     day: date | None = None
-    """The partition according to a table's log. Another engine need not name its directories after it."""
+    """The file's value of the partition column `date`, according to the Delta log.
+
+    It cannot be taken from the path, because other Delta writers may name their directories differently.
+    """
 
 
 class Selection(NamedTuple):
@@ -97,9 +103,9 @@ class Selection(NamedTuple):
     times: TimeRange
     files: list[ArchiveFile]
     largest_body: int = 0
-    """Size in bytes, or 0 if it is unknown."""
+    """Size in bytes of the largest archived message body, or 0 if it is unknown."""
     properties_column: str = PROPERTIES
-    """Name of the column of message properties, which is not part of `schema`."""
+    """Name of the optional column that holds the message properties. `schema` does not include this column."""
     mqtt_origin_column: str = MQTT_ORIGIN
     dead_letter_column: str = DEAD_LETTER
 
@@ -111,7 +117,10 @@ class Selection(NamedTuple):
         include_mqtt_origin: bool = False,
         include_dead_letter: bool = False,
     ) -> DataFrame:
-        """Return the rows in the time range. Call `open_storage` for the session first."""
+        """Return a DataFrame of the archived messages in the selected time range.
+
+        Call `open_storage` first, which configures the Spark session for the archive's file system.
+        """
         schema = StructType([*self.schema])
         if include_properties:
             schema.add(self.properties_column, PROPERTIES_TYPE)
@@ -156,7 +165,10 @@ class Selection(NamedTuple):
 def _read_files(
     access: ArrowFiles, files: Sequence[ArchiveFile], schema: pa.Schema, indexes: Iterable[pa.RecordBatch]
 ) -> Iterator[pa.RecordBatch]:
-    """Yield the rows of the files with some indexes, in a task."""
+    """Read one Spark task's share of the archive's files, and yield their rows.
+
+    The `id` column of `indexes` says which items of `files` to read.
+    """
     file_system = access.open()
     for file in (files[index] for batch in indexes for index in batch["id"].to_pylist()):
         day = file.day or date.fromisoformat(file.location.parent.name.removeprefix(DATE_PREFIX))
@@ -255,13 +267,17 @@ def _select_from_table(
 
 
 def check_queues(root: Location, queues: Collection[str], archived: Collection[str]) -> None:
-    """Raise `OptionError` unless all the queues are among those of an archive."""
+    """Raise `OptionError` if one of `queues` is not in `archived`, the queues of the archive at `root`."""
     if unknown := sorted(set(queues).difference(archived)):
         raise OptionError(f"{root} has no queue {unknown[0]}: use one of {', '.join(sorted(archived))}")
 
 
 def _stable_listing(storage: Storage, data: Location, times: TimeRange) -> list[Part]:
-    """List until no file has disappeared. A listing during a merge can miss both its inputs and its output."""
+    """List the Parquet files of a directory, repeating until a listing has all files of the previous one.
+
+    A single listing is not reliable. If files are merged while it runs, it can miss both the old files and the merged
+    one.
+    """
     parts = _list_parts(storage, data, times)
     for _ in range(LISTING_ATTEMPTS):
         earlier, parts = parts, _list_parts(storage, data, times)
@@ -292,7 +308,10 @@ def _times_of_file(file: TableFile, by_receipt: bool) -> TimeRange:
 
 
 def _limit_read_batches(spark: SparkSession, largest_body: int) -> None:
-    """Lower the number of rows that Spark decodes at once, which is thousands whatever their size."""
+    """Reduce the batch size of Spark's Parquet reader if the archive has large message bodies.
+
+    By default, Spark decodes thousands of rows at once, however large they are.
+    """
     rows = max(READ_BATCH_BYTES // max(largest_body, 1), 1)
     if rows < int(spark.conf.get(_READ_BATCH_ROWS) or 0):
         spark.conf.set(_READ_BATCH_ROWS, rows)

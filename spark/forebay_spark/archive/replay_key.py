@@ -1,4 +1,7 @@
-"""Stores the key with which an archive's replays are signed."""
+"""Stores an archive's secret key for signing the messages that are republished (replayed) from it.
+
+The signature lets the archive job recognize these messages, so it does not store them twice.
+"""
 
 import secrets
 from contextlib import suppress
@@ -10,12 +13,15 @@ from forebay_spark.storage import Storage, UnfencedError
 from forebay_spark.storage.base import ConflictError
 
 REPLAYS = "_forebay_replays"
-"""Directory of the key, and of the receipts of replays."""
+"""Name of the archive's directory for the replay signing key and the records of completed replays."""
 _KEY = f"{REPLAYS}/key"
 
 
 def read_marks(storage: Storage, root: Location) -> ReplayMarks:
-    """Return an archive's marks, which have no key if it has none yet. Raises `OSError`."""
+    """Load the archive's secret key, and return the object that signs and recognizes replayed messages.
+
+    If the archive has no key, the object signs and recognizes nothing. Raises `OSError`.
+    """
     try:
         return ReplayMarks(sha256(storage.read(root / _KEY)).digest())
     except FileNotFoundError:
@@ -23,7 +29,10 @@ def read_marks(storage: Storage, root: Location) -> ReplayMarks:
 
 
 def ensure_marks(storage: Storage, root: Location) -> ReplayMarks:
-    """Like `read_marks`, but create a missing key."""
+    """Return the object that signs and recognizes the messages replayed from an archive.
+
+    The archive's secret signing key is created if it does not exist yet.
+    """
     if (marks := read_marks(storage, root)).key:
         return marks
     key = f"{secrets.token_hex()}\n".encode()

@@ -16,7 +16,7 @@ _NAMED = re.compile(r"([A-Za-z0-9][A-Za-z0-9._-]{0,252})=(.*)", re.DOTALL)
 
 @dataclass(frozen=True)
 class Source:
-    """One queue of one Store."""
+    """A queue to archive, with the name and the endpoint of its Store."""
 
     store: str
     queue: str
@@ -27,7 +27,10 @@ class Source:
 
 
 def resolve_sources(stores: Sequence[str], tls: Sequence[str], queues: Sequence[str]) -> list[Source]:
-    """Return the sources in the order of `queues`, without repetitions. Raises `OptionError`."""
+    """Turn the options `--store`, `--tls` and `--queue` into the list of queues to archive, each with its Store.
+
+    The list follows the order of `queues`, and has no duplicates. Raises `OptionError`.
+    """
     addresses = resolve_stores(stores, tls)
     sources: list[Source] = []
     for text in queues:
@@ -46,10 +49,13 @@ def resolve_sources(stores: Sequence[str], tls: Sequence[str], queues: Sequence[
 
 
 def resolve_stores(stores: Sequence[str], tls: Sequence[str]) -> dict[str, StoreEndpoint]:
-    """Return the Stores by name. Raises `OptionError`."""
+    """Turn the options `--store` and `--tls` into the connection settings of each Store, by Store name.
+
+    Raises `OptionError`.
+    """
     addresses = _addresses(stores)
     directories = _directories(tls, addresses)
-    return {name: StoreEndpoint(each, directories.get(name, directories.get(""))) for name, each in addresses.items()}
+    return {name: StoreEndpoint(addr, directories.get(name, directories.get(""))) for name, addr in addresses.items()}
 
 
 def _addresses(stores: Sequence[str]) -> dict[str, str]:
@@ -66,7 +72,10 @@ def _addresses(stores: Sequence[str]) -> dict[str, str]:
 
 
 def _directories(tls: Sequence[str], stores: Collection[str]) -> dict[str, Path]:
-    """Return the TLS directory by Store. The one for all other Stores has an empty name."""
+    """Parse the `--tls` options into the certificate directory of each Store, by Store name.
+
+    The key "" has the directory for all Stores that are not named.
+    """
     directories: dict[str, Path] = {}
     for text in dict.fromkeys(tls):
         name, path = named.groups() if (named := _NAMED.fullmatch(text)) else ("", text)

@@ -1,4 +1,7 @@
-"""Lets tasks on the driver reach an archive through Hadoop, for S3A settings that Arrow's client cannot apply."""
+"""An Arrow-style file system that accesses an archive through Hadoop, for tasks that run on the driver.
+
+It is needed when Spark has S3A settings that Arrow's own S3 client does not support.
+"""
 
 import io
 from dataclasses import dataclass, field
@@ -12,16 +15,16 @@ from forebay_spark.storage import ArrowFiles, Storage
 
 @dataclass(frozen=True)
 class StorageFiles(ArrowFiles):
-    """The part of an Arrow file system that the archive uses. It holds each open file in memory."""
+    """The subset of an Arrow file system that the archive uses, over a `Storage`. Open files are held in memory."""
 
     storage: Storage = field(kw_only=True)
 
     def open(self) -> Self:
-        """Return the file system."""
+        """Return this object, which serves as its own file system."""
         return self
 
     def path(self, location: Location) -> str:
-        """Return the name of a location."""
+        """Return the path by which this file system addresses a location, which is its URI."""
         return location.uri
 
     def open_input_file(self, path: str) -> Any:

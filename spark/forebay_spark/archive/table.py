@@ -29,16 +29,19 @@ SCHEMA_PROPERTY = "forebay.schema"
 EVENT_TIME_PROPERTY = "forebay.eventTime"
 MAX_ERROR_LENGTH = 500
 CHECKPOINT_PART_BYTES = 10 << 20
-"""The most that deltalake sends in one request."""
+"""Maximum bytes of a checkpoint that deltalake uploads in one request."""
 _DESCRIBED = ("position", "timestamp", "store", "incarnation")
 OWN_NAME = re.compile(r"part-([0-9a-f]{32}|[\dto-]+)\.parquet")
-"""Matches the names of the job's own files, also of converted ones."""
+"""Matches the names of data files that the archive job wrote, for a Delta table or a Parquet archive."""
 Partition = tuple[str | None, date | None]
-"""A queue and a date. Only other engines write null."""
+"""The partition values of a Delta data file, as (queue, date).
+
+The archive job always sets both, but other Delta writers may leave them null.
+"""
 
 
 class TableFile(NamedTuple):
-    """A file of a table. What its statistics do not say is None."""
+    """A data file of a Delta table. Fields that its statistics do not provide are None."""
 
     location: Location
     size: int
@@ -46,32 +49,45 @@ class TableFile(NamedTuple):
     queue: str
     date: date
     store: str | None
-    """Also None if the rows have several."""
+    """The name of the Store from which the file's messages came.
+
+    It is None if that is unknown, or if they came from several Stores.
+    """
     incarnation: str | None
     positions: range | None
     times: tuple[datetime, datetime] | None
-    """The first and last time of receipt."""
+    """The earliest and latest receive time of the file's rows."""
     lacks_bounds: bool = False
-    """Whether a column that should have bounds has none."""
+    """Whether the Delta log lacks this file's min/max statistics for a column that should have them."""
     is_replaceable: bool = True
-    """False for the rare files of other engines with a null partition, which only a deletion replaces."""
+    """Whether file merges and backfills may rewrite this file.
+
+    It is False if another Delta writer has written the file with a null partition value. Such a file is rewritten only
+    to delete rows.
+    """
     logged_path: str = ""
-    """Its name in the log. Engines escape names differently, and an action must repeat this one exactly."""
+    """The file's path, exactly as it is written in the Delta log.
+
+    Delta writers escape paths differently, so a later log entry for this file must reuse this spelling.
+    """
 
     @property
     def partition(self) -> Partition:
-        """The partition as the log has it."""
+        """The file's queue and date as they are in the log, with None for a null value."""
         has_date = self.is_replaceable or self.date != date.min
         return self.queue or None, self.date if has_date else None
 
 
 def is_table(storage: Storage, root: Location) -> bool:
-    """Return whether there is a Delta table at a location, or the beginning of one."""
+    """Return whether a location has a Delta log directory, even one without any commit yet."""
     return storage.is_directory(root / LOG)
 
 
 def open_table(root: Location, spark: "SparkSession | None" = None) -> "DeltaTable":
-    """Load the latest version, with the session's settings for S3. Raises `ForebayError` or `OSError`."""
+    """Open the latest version of an archive's Delta table.
+
+    The S3 settings come from `spark`, if given. Raises `ForebayError` or `OSError`.
+    """
     from deltalake import DeltaTable
 
     uri, options = delta_location(root, spark)
@@ -82,10 +98,11 @@ def open_table(root: Location, spark: "SparkSession | None" = None) -> "DeltaTab
 
 
 def write_checkpoint(table: "DeltaTable", root: Location, spark: "SparkSession | None") -> None:
-    """Summarize the loaded version. Call it within `delta_errors`.
+    """Write a Delta checkpoint of the table's loaded version. Call this within `delta_errors`.
 
-    deltalake limits a whole request to 30 seconds, which is too short for a large upload on a slow link. Only this
-    client gets more, so that the others still repeat a lost request soon.
+    deltalake limits each request to 30 seconds, which is too short to upload a large checkpoint over a slow link. This
+    function therefore opens the table again with a longer timeout. Other requests keep the short timeout, so that a
+    lost request is retried soon.
     """
     from deltalake import DeltaTable
 
@@ -97,7 +114,11 @@ def write_checkpoint(table: "DeltaTable", root: Location, spark: "SparkSession |
 
 
 def check_table(table: "DeltaTable", root: Location) -> None:
-    """Raise `OptionError` unless a table is an archive, and `ArchiveError` unless its files can be read as they are."""
+    """Check that a Delta table is a Forebay archive that this release can read.
+
+    Raises `OptionError` if it lacks an archive's columns or partitioning, and `ArchiveError` if it needs an unsupported
+    Delta feature.
+    """
     names = {field.name for field in table.schema().fields}
     if tuple(table.metadata().partition_columns) != PARTITION_COLUMNS or not names >= set(TABLE_SCHEMA.names):
         raise OptionError(f"the Delta table {root} is not an archive: specify another location")
@@ -114,7 +135,7 @@ def delta_errors(action: str) -> Iterator[None]:
     except StorageError:
         raise
     except Exception as error:
-        # It raises the errors of its kernel as plain exceptions.
+        # deltalake raises the errors of its kernel as plain exceptions.
         if not isinstance(error, DeltaError | OSError) and type(error) is not Exception:
             raise
         cause = " ".join(re.sub(r"\x1b\[[0-9;]*m", "", str(error)).split())
@@ -127,17 +148,23 @@ def table_schema(table: "DeltaTable") -> pa.Schema:
 
 
 def arrow_schema(schema: "Schema") -> pa.Schema:
-    """Convert a Delta schema to the form in which files are written."""
+    """Convert a Delta table's schema to the Arrow schema used for writing, in which every field is nullable."""
     return pa.schema([(field.name, nullable(field.type)) for field in pa.schema(schema.to_arrow())])
 
 
 def event_time(table: "DeltaTable") -> str:
-    """Return the column whose date partitions the table, or an empty string for the time of receipt."""
+    """Return the name of the event time column, whose date decides the partition of each row.
+
+    Return "" if the table is partitioned by the time at which messages were received.
+    """
     return table.metadata().configuration.get(EVENT_TIME_PROPERTY, "")
 
 
 def live_paths(table: "DeltaTable", root: Location, paths: Collection[str]) -> set[str]:
-    """Return those of some names in the log whose files are in the loaded version."""
+    """Filter `paths` down to the data files that the loaded version of the table still contains.
+
+    The paths are spelled as in the Delta log.
+    """
     return set(_add_actions(table, root, paths)["path"].to_pylist())
 
 
@@ -150,7 +177,10 @@ def _add_actions(table: "DeltaTable", root: Location, paths: Collection[str] | N
 
 
 def table_files(table: "DeltaTable", root: Location, paths: Collection[str] | None = None) -> list[TableFile]:
-    """Return the files of the loaded version, or only those with these names in the log."""
+    """Return the data files of the table's loaded version.
+
+    With `paths`, return only the files that have those paths in the Delta log.
+    """
     actions = _add_actions(table, root, paths)
     lacks_bounds = pa.repeat(False, len(actions))
     for name in actions.column_names:
@@ -164,12 +194,15 @@ def table_files(table: "DeltaTable", root: Location, paths: Collection[str] | No
 
 
 def commit_file(root: Location, version: int) -> Location:
-    """Return the file of a version in the log."""
+    """Return the location of the JSON commit file for a table version in the Delta log."""
     return root / LOG / f"{version:020}.json"
 
 
 def read_entries(storage: Storage, commit: Location, containing: bytes) -> list[dict[str, Any]]:
-    """Return the entries of a commit's file that contain some text. Raises `OSError`."""
+    """Read a Delta commit file, and return the JSON actions whose line includes the bytes `containing`.
+
+    Raises `OSError`.
+    """
     try:
         return [json.loads(line) for line in storage.read(commit).splitlines() if containing in line]
     except (FileNotFoundError, ValueError):  # no reader needs this version any more
@@ -177,7 +210,10 @@ def read_entries(storage: Storage, commit: Location, containing: bytes) -> list[
 
 
 def logged_location(root: Location, logged_path: str) -> Location:
-    """Return the file that a relative or absolute name in the log refers to."""
+    """Convert a file path from the Delta log to a `Location`.
+
+    The path is URL-encoded, and is either absolute or relative to the table's `root`.
+    """
     path = unquote(logged_path)
     return Location.parse(path) if re.match(r"\w+:/", path) else root / path
 

@@ -1,4 +1,7 @@
-"""Converts JSON values to columns, and assembles nested columns of any source."""
+"""Converts JSON values to Arrow columns.
+
+It also has the functions that build struct, array and map columns, for both JSON and protobuf bodies.
+"""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
@@ -21,20 +24,20 @@ class Converted(NamedTuple):
 
     values: pa.Array
     has_content: NDArray[np.bool_]
-    """False for null, and for a struct or collection of nothing but nulls."""
+    """A mask of the rows that have a value. False for null, and for a struct or collection of nothing but nulls."""
     problems: list[tuple[str, Problems]]
-    """By the name of the column or nested field."""
+    """The conversion problems, as pairs of a column or nested field name and its problems by row."""
 
 
 class JsonConverter:
-    """Converts values at any depth. A path counts from the body, or from the element of the enclosing collection."""
+    """Converts JSON values to typed columns. Paths are relative to the body, or to an element of a collection."""
 
     def __init__(self, columns: Sequence[Column], zone: tzinfo) -> None:
         self._zone = zone
         self.steps: dict[JsonPath, set[str | int]] = defaultdict(set)
-        """The steps that the columns take from each path."""
+        """Maps each JSON path to the child keys (field names or array indexes) that the columns need from it."""
         self.ends: set[JsonPath] = set()
-        """The paths of the values that the columns read."""
+        """The complete JSON paths at which the table's columns take their values from a message body."""
         self._note_steps(columns, ())
 
     def _note_steps(self, columns: Sequence[Column], parent: JsonPath) -> None:
@@ -47,7 +50,11 @@ class JsonConverter:
                 self._note_steps(column.type.members, path)
 
     def members(self, parent: Nodes, columns: Sequence[Column], base: JsonPath, prefix: str) -> list[Converted]:
-        """Convert columns whose paths begin at `parent`, which is at the path `base` itself."""
+        """Extract each of `columns` from the JSON values in `parent`, and convert it to its type.
+
+        `base` is the path from the message body to `parent`, and each column's path continues from there. `prefix` is
+        prepended to column names in error reports.
+        """
         converted = []
         for column in columns:
             nodes = parent
@@ -77,7 +84,7 @@ class JsonConverter:
         filled = list(filter(None, containers))
         texts = list(chain.from_iterable(map(dict.values, filled) if is_map else filled))
         elements = JsonConverter(kind.members, self._zone)._convert(Nodes(texts), kind.members[0].type, (), f"{name}[]")
-        counts = np.array([len(each) if each else 0 for each in containers], np.int32)
+        counts = np.array([len(items) if items else 0 for items in containers], np.int32)
         keys = chain.from_iterable(filled) if is_map else None
         return collection_of(kind, elements, counts, keys, _nulls(containers), name, own)
 
@@ -85,7 +92,11 @@ class JsonConverter:
 def struct_of(
     kind: ColumnType, members: Sequence[Converted], nulls: pa.Array | None, name: str, own: Problems
 ) -> Converted:
-    """Assemble a struct. Its `own` problems hide those of its members."""
+    """Build an Arrow struct column from the already converted columns of its fields.
+
+    `own` has the errors of the struct as a whole, by row. In those rows, the errors of individual fields are not
+    reported.
+    """
     arrays = [member.values for member in members]
     values = pa.StructArray.from_arrays(arrays, fields=list(arrow_type(kind)), mask=nulls)
     problems = [(name, own)]
@@ -103,7 +114,10 @@ def collection_of(
     name: str,
     own: Problems,
 ) -> Converted:
-    """Assemble an array, or with `keys` a map, from the number of elements in each row."""
+    """Build an ARRAY column, or a MAP column if `keys` is given.
+
+    `elements` has the elements of all rows in one flat column. `counts` says how many of them belong to each row.
+    """
     offsets = pa.array(np.append(0, counts.cumsum()), pa.int32())
     if keys is None:
         values = pa.ListArray.from_arrays(offsets, elements.values, arrow_type(kind), mask=nulls)
@@ -115,15 +129,15 @@ def collection_of(
     has_content = (counts == 0) & values.is_valid().to_numpy(zero_copy_only=False)
     has_content[rows[elements.has_content]] = True
     problems = [(name, own)]
-    for inner, found in elements.problems:  # the first of each row
+    for inner, found in elements.problems:  # keep only the first problem of each row
         problems.append((inner, {int(rows[index]): found[index] for index in sorted(found, reverse=True)}))
     return Converted(values, has_content, problems)
 
 
 def any_content(columns: Sequence[Converted]) -> NDArray[np.bool_]:
-    """Return the rows in which one of the columns has content."""
+    """Return a mask of the rows in which any of the columns has a value."""
     return np.asarray(np.any([column.has_content for column in columns], axis=0))
 
 
 def _nulls(containers: Sequence[Any]) -> pa.Array:
-    return pa.array([each is None for each in containers], pa.bool_())
+    return pa.array([container is None for container in containers], pa.bool_())

@@ -1,4 +1,4 @@
-"""Finds what a schema reads of a body, and what it leaves out."""
+"""Finds which fields of JSON message bodies a schema's columns read, and which fields they ignore."""
 
 from collections.abc import Collection, Iterator, Sequence
 from itertools import chain
@@ -9,7 +9,7 @@ from forebay_spark.bodies.nodes import decode_each, decode_object
 
 
 def paths_read(columns: Sequence[Column], parent: JsonPath = ()) -> Iterator[JsonPath]:
-    """Yield the path of each value that is read as a whole."""
+    """Yield the JSON path of each value that the columns read from a body, also within structs."""
     for column in columns:
         if column.type.name == "STRUCT" and not column.expression:
             yield (*parent, *column.path, "")  # whether it is null depends on the object itself
@@ -19,7 +19,7 @@ def paths_read(columns: Sequence[Column], parent: JsonPath = ()) -> Iterator[Jso
 
 
 def unread_fields(texts: Sequence[bytes], columns: Sequence[Column]) -> list[str]:
-    """Return the fields of JSON documents that no column reads, as `FROM` takes them."""
+    """Return the fields of JSON documents that no column reads, in the notation of a schema's `FROM` clause."""
     return [Column("", ColumnType("STRING"), path).field for path in _unread(texts, set(paths_read(columns)), ())]
 
 

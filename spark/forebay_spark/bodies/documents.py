@@ -25,15 +25,18 @@ _validate = msgspec.json.Decoder(msgspec.Raw).decode
 
 
 class Expanded(NamedTuple):
-    """Consecutive bodies without their compression."""
+    """A chunk of message bodies after gzip decompression, with the errors of those that failed."""
 
     texts: list[bytes]
     errors: dict[int, str]
-    """Why a body cannot be expanded, by its index. Its text is then `null`."""
+    """The decompression error of each failed body, by its index. The text of such a body is `null`."""
 
 
 def expand(bodies: pa.Array) -> Iterator[Expanded]:
-    """Decompress those bodies that have gzip's signature, a bounded amount at a time."""
+    """Decompress the message bodies that are gzip data, and leave the rest unchanged.
+
+    The bodies are yielded in chunks, to limit memory use.
+    """
     texts = bodies.fill_null(NULL).to_numpy(zero_copy_only=False).tolist()
     if not pc.any(pc.starts_with(bodies, _GZIP)).as_py():
         yield Expanded(texts, {})
@@ -89,6 +92,10 @@ def to_json(body: bytes, *, any_text: bool = False) -> bytes:
 
 
 def _repair(text: bytes) -> bytes:
-    """Quote NaN and Infinity, and turn half a surrogate pair into invalid UTF-8, which affects only its own field."""
+    """Fix two common faults in a JSON text, so that they do not make the whole text unparsable.
+
+    Bare NaN and Infinity are put in quotes. An unpaired surrogate escape becomes an invalid UTF-8 byte, so that only
+    its own field fails to convert.
+    """
     text = _STRING_OR_NON_FINITE.sub(lambda found: b'"%s"' % found[1] if found[1] else found[0], text)
     return _ESCAPE.sub(lambda found: b"\xff" if found[1] else found[0], text)

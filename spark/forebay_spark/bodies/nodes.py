@@ -11,14 +11,17 @@ from forebay_spark.bodies.documents import JSON_ERRORS, NULL
 from forebay_spark.bodies.scalars import describe_misfit
 
 Problems = dict[int, str]
-"""What is wrong with some values, by their index."""
+"""Descriptions of what is wrong with some values, by row index."""
 
 decode_object = msgspec.json.Decoder(dict[str, msgspec.Raw] | None).decode
 _decode_array = msgspec.json.Decoder(list[msgspec.Raw] | None).decode
 
 
 def decode_each(decode: Callable[[Any], Any], texts: Iterable[Any]) -> tuple[list[Any], list[int]]:
-    """Return the decoded texts, and the indexes of those that failed, which are None."""
+    """Call `decode` on each JSON text.
+
+    Return the results, with None for each failure, and the indexes of the texts that failed.
+    """
     decoded: list[Any] = []
     failed: list[int] = []
     pending = map(decode, texts)
@@ -33,26 +36,36 @@ def decode_each(decode: Callable[[Any], Any], texts: Iterable[Any]) -> tuple[lis
 
 
 class Nodes:
-    """One JSON text for each row, which is `null` where there is no value."""
+    """The raw JSON text found at one path (such as `a.b[0]`) in each of many message bodies.
+
+    There is one text per body, which is `null` if the body has nothing at that path.
+    """
 
     def __init__(self, texts: list[Any], problems: Problems | None = None) -> None:
         self.texts = texts
         self.problems = problems or {}
-        """What was wrong on the way to these values."""
+        """Error texts, by row index, for the bodies in which the JSON path could not be followed."""
         self._children: dict[str | int, Nodes] = {}
 
     @cached_property
     def objects(self) -> tuple[list[Any], Problems]:
-        """The fields of each value, or None."""
+        """Each row's JSON value decoded as an object, and error texts by row index.
+
+        A row whose value is not an object gets None.
+        """
         return self._decode(decode_object, "an object")
 
     @cached_property
     def arrays(self) -> tuple[list[Any], Problems]:
-        """The elements of each value, or None."""
+        """Each row's value decoded as a JSON array (None if it is not one), and the problems by row."""
         return self._decode(_decode_array, "an array")
 
     def child(self, step: str | int, siblings: Collection[str | int]) -> "Nodes":
-        """Return a field or an element. A field also matches in another case, unless a sibling has that spelling."""
+        """Return each row's JSON value for one field name or array index, `step`.
+
+        Field names are case-insensitive. However, a spelling that is listed in `siblings` belongs to another column,
+        and does not match.
+        """
         if step not in self._children:
             self._children[step] = self._element(step) if isinstance(step, int) else self._field(step, siblings)
         return self._children[step]
@@ -63,7 +76,7 @@ class Nodes:
 
     def _element(self, index: int) -> "Nodes":
         arrays, problems = self.arrays
-        return Nodes([each[index] if each and index < len(each) else NULL for each in arrays], problems)
+        return Nodes([items[index] if items and index < len(items) else NULL for items in arrays], problems)
 
     def _field(self, name: str, siblings: Collection[str | int]) -> "Nodes":
         problems = dict(self.objects[1])

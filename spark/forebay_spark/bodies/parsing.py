@@ -1,4 +1,4 @@
-"""Parses bodies into typed columns. Each value is converted by itself, so a misfit leaves all others intact."""
+"""Parses bodies into typed columns. Values are converted one by one, so one that does not fit affects no other."""
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -23,34 +23,37 @@ MAX_ERROR_LENGTH = 1000
 
 
 class ParsedBodies(NamedTuple):
-    """One row for each of some consecutive bodies."""
+    """The typed columns and errors of some consecutive bodies, with one row per body."""
 
     columns: dict[str, pa.Array]
     errors: pa.Array
-    """Null for a body that fits."""
+    """The `body_error` text of each row, which is null if the body fits the schema."""
 
 
 def parse_bodies(
     bodies: pa.Array, columns: Sequence[Column], zone: tzinfo = UTC, message: MessageType | None = None
 ) -> Iterator[ParsedBodies]:
-    """Parse JSON or protobuf bodies, in several parts if they expand. `zone` applies to times without an offset."""
+    """Parse JSON or protobuf bodies into columns, yielding chunks. `zone` applies to times without an offset."""
     for converted, errors in _convert(bodies, columns, zone, message):
         found = defaultdict(list, {row: [error] for row, error in errors.items()})
-        for name, problems in chain.from_iterable(each.problems for each in converted):
+        for name, problems in chain.from_iterable(result.problems for result in converted):
             for row, problem in problems.items():
                 found[row].append(f"column {name}: {problem}")
         messages = np.full(len(converted[0].values), None)
         messages[~any_content(converted)] = NOTHING_READ
         for row, texts in found.items():
             messages[row] = ERROR_SEPARATOR.join(texts)[:MAX_ERROR_LENGTH]
-        arrays = {column.name: each.values for column, each in zip(columns, converted, strict=True)}
+        arrays = {column.name: result.values for column, result in zip(columns, converted, strict=True)}
         yield ParsedBodies(arrays, pa.array(messages, pa.string()))
 
 
 def _convert(
     bodies: pa.Array, columns: Sequence[Column], zone: tzinfo, message: MessageType | None
 ) -> Iterator[tuple[list[Converted], Problems]]:
-    """Yield the columns of some bodies at a time, and the problems of those that are unreadable as a whole."""
+    """Convert JSON or protobuf message bodies to typed columns, one chunk of bodies at a time.
+
+    For each chunk, yield its columns, and error texts by row for the bodies that could not be parsed.
+    """
     if message is None:
         for part in expand(bodies):
             nodes, errors = _documents(part, columns)
@@ -63,13 +66,16 @@ def _convert(
     for converted, size, errors in convert_messages(bodies, message, read):
         if errors:
             valid = np.setdiff1d(np.arange(size), list(errors))
-            yield [spread(each, valid, size) for each in converted], errors
+            yield [spread(result, valid, size) for result in converted], errors
         else:
             yield converted, errors
 
 
 def _documents(part: Expanded, columns: Sequence[Column]) -> tuple[Nodes, Problems]:
-    """Return the bodies as JSON, and the problems of those that are unreadable as a whole."""
+    """Prepare decompressed message bodies for reading as JSON.
+
+    Return the JSON values, and error texts by row for the bodies that cannot be used at all.
+    """
     texts, errors = part
     objects, others = decode_each(decode_object, texts)
     any_text = all(not column.path and column.type.name == "STRING" for column in columns)

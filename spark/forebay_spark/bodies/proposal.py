@@ -32,18 +32,24 @@ MAX_LEVELS = 5
 MAX_TUPLE_LENGTH = 8
 MAX_SAMPLE_BYTES = 32 << 20
 MAJORITY = 0.75
-"""The share of a field's values that must be of one kind. The others are then shown as misfits."""
+"""Minimum fraction of a JSON field's sampled values that must fit the type that is proposed for it.
+
+The values that do not fit are reported as errors.
+"""
 
 _STRING = ColumnType("STRING")
 _KINDS = {b"{": "object", b"[": "array", b'"': "string", b"t": "boolean", b"f": "boolean"}
 _WRITABLE_NAME = re.compile(r"[^`\x00-\x1f\x7f-\x9f]{1,100}")
 _TIME_NAME = re.compile(r"(?i:time|date|created|updated|(^|_)(ts|at)($|_))|[a-z]At$")
 _PLAUSIBLE_NANOSECONDS = 10**18, 4 * 10**18
-"""The years 2001 to 2096."""
+"""The range of Unix times, in nanoseconds, for which a number is taken for a time: the years 2001 to 2096."""
 
 
 def propose_schema(bodies: pa.Array) -> tuple[Column, ...]:
-    """Return a column for each field, with nested objects flattened. It is empty if no body is JSON or text."""
+    """Suggest table columns for a sample of message bodies: one per JSON field, with nested objects flattened.
+
+    The result is empty if no body is JSON or text.
+    """
     return within_limits(name_columns(list(_columns(sample_documents(bodies), (), 0)), MESSAGE_COLUMNS))
 
 
@@ -67,7 +73,7 @@ def _texts(bodies: pa.Array, message: MessageType | None) -> Iterator[bytes]:
 
 
 def within_limits(columns: tuple[Column, ...]) -> tuple[Column, ...]:
-    """Return the first columns, as many as fit the length of a schema."""
+    """Return as many of the first columns as fit within `MAX_SCHEMA_LENGTH`."""
     while len(format_schema(columns)) > MAX_SCHEMA_LENGTH:
         columns = columns[:-1]
     return columns
@@ -123,7 +129,10 @@ def _element_type(values: Sequence[Any], level: int) -> ColumnType:
 
 
 def _scalar_type(texts: list[bytes], name: str) -> ColumnType:
-    """Choose a type. Numbers that are always quoted stay text, because they are often codes."""
+    """Choose the column type for a JSON field from a sample of its values.
+
+    Numbers that are always quoted stay text, because they are often codes.
+    """
     numbers = [text for text in texts if _kind(text) == "number"]
     unit = _epoch_unit(numbers) if _TIME_NAME.search(name) else None
     if numbers and unit is None:
@@ -155,7 +164,10 @@ def _kind(text: bytes) -> str:
 
 
 def name_columns(columns: Sequence[Column], reserved: Sequence[str], prefix: str = "json_") -> tuple[Column, ...]:
-    """Name the first `MAX_COLUMNS` after their paths. A reserved name gets the prefix."""
+    """Return the first `MAX_COLUMNS` columns, each with a name derived from its path, such as `user_id`.
+
+    `prefix` is prepended to a name that is in `reserved`.
+    """
     named: dict[str, Column] = {}
     for column in columns[:MAX_COLUMNS]:
         name = column_name("_".join(map(str, column.path)) or "value").lower()

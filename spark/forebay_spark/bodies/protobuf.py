@@ -1,11 +1,12 @@
-"""Decodes protobuf bodies with Google's runtime, and writes their values as JSON where a column needs that.
+"""Decodes protobuf message bodies with Google's library, and converts values to JSON where needed.
 
-The runtime's own JSON printer is written in Python and takes one value at a time, so this module converts one field of
-many messages at once.
+The JSON conversion handles one field of many messages at a time. The existing alternatives are unsuitable:
 
-Spark's `from_protobuf` needs a JAR that PySpark lacks, and a DataFrame, which a stream's tasks do not have. It also
-refuses recursive messages, or drops their deeper levels. ptars 0.0.25 is much faster, but one invalid body fails its
-whole batch, and it would add a native dependency without a stable API to every executor.
+- Google's own JSON printer is written in Python, and handles one value at a time.
+- Spark's `from_protobuf` needs a JAR that PySpark lacks. It also needs a DataFrame, which the tasks of a streaming
+  source do not have. It rejects recursive messages, or drops their deeper levels.
+- The library ptars 0.0.25 is much faster, but one invalid body fails its whole batch. It would also add a native
+  dependency without a stable API to every executor.
 """
 
 import math
@@ -34,12 +35,19 @@ from forebay_spark.bodies.nodes import Problems
 T = TypeVar("T")
 
 UTF8, BASE64 = "utf8", "base64"
-"""The last step of a path that reads a `bytes` field as text, and of one that reads a text or a message as bytes."""
+"""Keywords that can end a column's path, to change how a protobuf field is read.
+
+`utf8` reads a `bytes` field as text. `base64` reads a string or a nested message as bytes, encoded in base64.
+"""
 TIMESTAMP = "google.protobuf.Timestamp"
 DURATION = "google.protobuf.Duration"
 FREE_FORM = ("google.protobuf.Struct", "google.protobuf.Value", "google.protobuf.ListValue")
 MAX_VALUES = 2_000_000
-"""Limit of the values in memory at once. Two bytes of a body can stand for a message with hundreds of defaults."""
+"""Maximum number of decoded protobuf values to hold in memory at once.
+
+The size of the bodies is no useful limit. An empty nested message takes two bytes, but can expand to hundreds of
+default values.
+"""
 _CHUNK_ROWS = 4096
 _CHUNK_BYTES = 1 << 20
 _WIRE_TYPES = {
@@ -53,21 +61,24 @@ _encode = msgspec.json.Encoder().encode
 
 
 class TooManyValuesError(Exception):
-    """Some messages have more than `MAX_VALUES`."""
+    """The messages being converted have more than `MAX_VALUES` values in total."""
 
 
 def wire_type(field: FieldDescriptor) -> int:
-    """Return how one value of a field is encoded."""
+    """Return the protobuf wire type of one value of a field."""
     return _WIRE_TYPES.get(field.type, 0)
 
 
 def has_fields(message: Descriptor) -> bool:
-    """Return whether a message is read by its fields, and not as one value."""
+    """Return whether a protobuf message type is converted field by field.
+
+    Types such as `Timestamp`, `Duration` and the wrappers are instead converted as a single value.
+    """
     return message.full_name not in (TIMESTAMP, DURATION, *FREE_FORM) and not wrapped(message)
 
 
 def entry_fields(field: FieldDescriptor) -> tuple[FieldDescriptor, FieldDescriptor] | None:
-    """Return the key and the value of a map, or of a repeated message that is encoded like one."""
+    """Return the key and value fields of a map, or of a repeated message that is encoded like one, or else None."""
     parts = field.message_type.fields_by_number if field.message_type and is_repeated(field) else {}
     if 1 not in parts or 2 not in parts or parts[1].message_type or is_repeated(parts[1]) or is_repeated(parts[2]):
         return None
@@ -75,27 +86,31 @@ def entry_fields(field: FieldDescriptor) -> tuple[FieldDescriptor, FieldDescript
 
 
 def map_entries(container: Any) -> list[tuple[Any, Any]]:
-    """Return the keys and values of a map in a fixed order. The runtime's differs between processes."""
-    # It gives bytes for a key of proto2 that is not UTF-8.
+    """Return a map's entries sorted by key, because the protobuf runtime's order differs between processes."""
+    # The runtime gives bytes for a proto2 key that is not UTF-8.
     return [
         (key, container[key]) for key in sorted((key for key in container if not isinstance(key, bytes)), key=map_key)
     ]
 
 
 def map_key(key: object) -> str:
-    """Return a key as a column has it."""
+    """Return a protobuf map key as the string that a MAP column stores."""
     return str(key).lower() if isinstance(key, bool) else str(key)
 
 
 def has_encoded_elements(column: Column, message: Descriptor | None) -> bool:
-    """Return whether the rest of a path, which begins at `message` if at any, applies to each element instead."""
+    """Return whether an ARRAY or MAP column converts each of its elements to text.
+
+    That is the case if the column's whole path is `utf8` or `base64`, which name the two conversions. If `message` has
+    a field with that name, the path selects that field instead, and the result is False.
+    """
     is_encoding = column.path in ((UTF8,), (BASE64,)) and not (message and column.path[0] in message.fields_by_name)
     return is_encoding and column.type.name in ("ARRAY", "MAP")
 
 
 def enum_names(field: FieldDescriptor) -> dict[int, str]:
-    """Return the first name of each number of an enum field."""
-    return {each.number: each.name for each in reversed(field.enum_type.values)} if field.enum_type else {}
+    """Map the numbers of a protobuf enum field to their names. A number with aliases gets its first name."""
+    return {value.number: value.name for value in reversed(field.enum_type.values)} if field.enum_type else {}
 
 
 def map_value(field: FieldDescriptor) -> FieldDescriptor | None:
@@ -111,12 +126,15 @@ def wrapped(message: Descriptor) -> FieldDescriptor | None:
 
 def choices(message: Descriptor) -> list[OneofDescriptor]:
     """Return the `oneof` groups, without those that the compiler makes for `optional` fields."""
-    return [each for each in message.oneofs if len(each.fields) > 1 or not each.name.startswith(("_", "X_"))]
+    return [group for group in message.oneofs if len(group.fields) > 1 or not group.name.startswith(("_", "X_"))]
 
 
 @lru_cache(maxsize=16)
 def default_texts(message: MessageType) -> frozenset[str]:
-    """Return what a `STRING` column can get from a field that is not set, including the defaults of enums."""
+    """Return the default values of a protobuf message's fields, as they would appear in a STRING column.
+
+    A field that is not set yields such a value. Examples are "0", "false" and the name of an enum's first value.
+    """
     texts = {"", "0", "0.0", "false", "[]", "{}"}
     pending = [message.descriptor]
     seen = {message.name}
@@ -133,10 +151,10 @@ def default_texts(message: MessageType) -> frozenset[str]:
 def convert_messages(
     bodies: pa.Array, message: MessageType, convert: Callable[[list[Any], "JsonWriter"], T]
 ) -> Iterator[tuple[T, int, Problems]]:
-    """Decode and convert a bounded amount of bodies at a time.
+    """Decode and convert bodies in chunks of bounded size.
 
     Yields:
-        The result for the valid ones of some consecutive bodies, the number of all, and the problems of the others.
+        For each chunk: the result of `convert` for its valid bodies, its number of bodies, and the problems by row.
     """
     for texts, errors in expand(bodies):
         start = 0
@@ -153,7 +171,7 @@ def _convert(
 ) -> Iterator[tuple[T, int, Problems]]:
     messages, errors = _decode(bodies, message)
     if errors:
-        messages = [each for row, each in enumerate(messages) if row not in errors]
+        messages = [decoded for row, decoded in enumerate(messages) if row not in errors]
     try:
         result = convert(messages, JsonWriter())
     except TooManyValuesError:
@@ -170,7 +188,7 @@ def _convert(
 
 
 def _decode(bodies: Sequence[bytes], message: Descriptor) -> tuple[list[Any], dict[int, str]]:
-    """Return the messages, and what is wrong with some of them."""
+    """Return the decoded messages, and the errors of the invalid bodies by row."""
     kind = GetMessageClass(message)
     messages: list[Any] = []
     errors = {}
@@ -190,12 +208,19 @@ def _decode(bodies: Sequence[bytes], message: Descriptor) -> tuple[list[Any], di
 
 
 def _short_tags(message: Descriptor) -> set[int]:
-    """Return the bytes that begin the usual fields of a message. Listing a body's fields costs more than parsing it."""
+    """Return the protobuf tags of a message type's fields that are encoded in one byte.
+
+    Comparing a body's first byte with these tags is a quick test of whether it has a known field. Listing the body's
+    fields would take longer than parsing it.
+    """
     return {field.number << 3 | wire_type(field) for field in message.fields if field.number < 1 << 4}
 
 
 class JsonWriter:
-    """Writes protobuf values as JSON, and counts all values that are converted. Raises `TooManyValuesError`."""
+    """Converts protobuf values to JSON text.
+
+    It also counts the values converted so far, and raises `TooManyValuesError` if they exceed `MAX_VALUES`.
+    """
 
     def __init__(self) -> None:
         self._count = 0
@@ -208,7 +233,11 @@ class JsonWriter:
         *,
         are_containers: bool = False,
     ) -> list[bytes]:
-        """Write messages, or the values or containers of a field. Without either, the items are texts."""
+        """Convert a list of protobuf values to one JSON text each.
+
+        If `message` is given, the values are messages of that type. Otherwise, if `field` is given, they are values of
+        that field, or whole lists or maps with `are_containers`. If neither is given, they are strings.
+        """
         if message:
             values = self._messages(items, message)
         elif field:
@@ -218,7 +247,10 @@ class JsonWriter:
         return list(map(_encode, values))
 
     def spend(self, count: int) -> None:
-        """Count values."""
+        """Add `count` to the number of protobuf values converted so far.
+
+        Raises `TooManyValuesError` if the total exceeds `MAX_VALUES`.
+        """
         self._count += count
         if self._count > MAX_VALUES:
             raise TooManyValuesError
@@ -227,7 +259,7 @@ class JsonWriter:
         if kind.full_name == TIMESTAMP:
             return _times(messages)
         if kind.full_name == DURATION:
-            return [f"{Decimal(each.seconds * 10**9 + each.nanos).scaleb(-9):f}" for each in messages]
+            return [f"{Decimal(span.seconds * 10**9 + span.nanos).scaleb(-9):f}" for span in messages]
         if kind.full_name in FREE_FORM:
             return list(map(_free_form, messages))
         if only := wrapped(kind):
@@ -245,13 +277,13 @@ class JsonWriter:
         if not field.has_presence or all(is_set := list(map(methodcaller("HasField", field.name), messages))):
             return self._values(list(map(attrgetter(field.name), messages)), field)
         values = iter(self._values(list(map(attrgetter(field.name), compress(messages, is_set))), field))
-        return [next(values) if each else None for each in is_set]
+        return [next(values) if present else None for present in is_set]
 
     def _collections(self, containers: list[Any], field: FieldDescriptor) -> list[Any]:
         self.spend(sum(map(len, containers)))
         if (value_field := map_value(field)) is None:
             elements = iter(self._values(list(chain.from_iterable(containers)), field))
-            return [list(islice(elements, len(each))) for each in containers]
+            return [list(islice(elements, len(items))) for items in containers]
         maps = list(map(map_entries, containers))
         values = iter(self._values([value for entries in maps for _, value in entries], value_field))
         return [{map_key(key): next(values) for key, _ in entries} for entries in maps]
@@ -266,7 +298,7 @@ class JsonWriter:
         if field.type == field.TYPE_FLOAT:  # 0.1 must not become 0.10000000149
             values = pa.array(values, pa.float32()).cast(pa.string()).cast(pa.float64()).to_numpy().tolist()
         if field.type in (field.TYPE_FLOAT, field.TYPE_DOUBLE) and not math.isfinite(sum(values)):
-            return [each if math.isfinite(each) else str(each) for each in values]
+            return [value if math.isfinite(value) else str(value) for value in values]
         if field.type == field.TYPE_STRING and bytes in set(map(type, values)):
             return list(map(_text, values))
         return values

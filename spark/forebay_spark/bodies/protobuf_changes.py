@@ -1,15 +1,19 @@
-"""Carries a table's columns over to a new version of their protobuf message.
+"""Adapts a table's columns to a new version of the protobuf message type that they are read from.
 
-Protobuf identifies a field by its number, and a schema by its name. So a column keeps its own name, and gets the path
-at which the new version has the same field.
+Protobuf identifies a field by its number, but a column refers to it by name. If a field is renamed, its column keeps
+its name, and gets the path to the field with the same number in the new version.
 
-Where a field changes its kind, the column keeps its type, and `follow_message` adds another with the new type:
+If a field's type changes, its column keeps the old type, and `follow_message` adds a column with the new type. The old
+column is then filled as follows:
 
-- Between an integer, `bool` and an enum: a numeric column gets an enum's number, and a BOOLEAN is true unless it is 0.
-- Between `string` and `bytes`, or from `bytes` to a message: the column still has text or base64, as before.
-- From a message to `bytes`: the column is null. The row is a misfit if the field is repeated, or if no column has its
-  bytes.
-- Between one value and `repeated`: the column gets the first element, or an array of one element.
+- After a change between an integer, `bool` and an enum, a numeric column gets the enum's number. A BOOLEAN column is
+  true for any number but 0.
+- After a change between `string` and `bytes`, or from `bytes` to a message, the column still gets text or base64, as it
+  did before.
+- After a change from a message to `bytes`, the column is null. The row gets an error in `body_error` if the field is
+  repeated, or if no other column stores the bytes.
+- After a change to `repeated`, the column gets the first element. After a change from `repeated`, it gets an array of
+  one element.
 """
 
 from collections.abc import Sequence
@@ -36,11 +40,15 @@ from forebay_spark.bodies.protobuf import BASE64, UTF8, entry_fields, has_encode
 from forebay_spark.bodies.protobuf_columns import PREFIX, depths, field_columns
 
 _REMOVED = "#removed"
-"""A step that no message has."""
+"""A path step that matches no field, so that the column of a removed field stays null."""
 
 
 def is_new_version(before: MessageType, after: MessageType) -> bool:
-    """Return whether two types are versions of one message. With another name, they must agree on their fields."""
+    """Return whether two protobuf message types are versions of the same message.
+
+    They are if they have the same name. Otherwise, their fields with equal numbers must all have equal wire types, and
+    at least one such pair must also have the same name.
+    """
     new = after.descriptor.fields_by_number
     pairs = [(old, new[old.number]) for old in before.descriptor.fields if old.number in new]
     agree = all(wire_type(a) == wire_type(b) for a, b in pairs) and any(a.name == b.name for a, b in pairs)
@@ -48,7 +56,11 @@ def is_new_version(before: MessageType, after: MessageType) -> bool:
 
 
 def move_column(column: Column, before: MessageType | None, after: MessageType) -> Column:
-    """Return a column that reads the same field in a new version. That of a removed field is null from then on."""
+    """Update a column's field path after the protobuf message type has changed from `before` to `after`.
+
+    The returned column reads the same field, even if that was renamed. If the field was removed, the column is null
+    from then on.
+    """
     if column.expression or before is None or not is_new_version(before, after):
         return column
     return _move(column, _Place(before.descriptor), _Place(after.descriptor))
@@ -61,17 +73,22 @@ def follow_message(
     shared: Sequence[Column] = (),
     depth: int = MAX_MESSAGE_DEPTH,
 ) -> list[Column]:
-    """Return the columns that a message moves, widens or adds. Raises `ValueError` if they are too many.
+    """Return the table columns to change or add when the bodies get a new protobuf message type.
 
-    It adds none if the user has chosen some of the fields, since the others may be left out for privacy.
-    A queue's first columns go as deep as the `shared` ones of the table's other queues, and no deeper than `depth`.
+    If the existing columns cover only some fields, no column is added, because the user may have left fields out for
+    privacy.
+
+    If the queue has no columns yet, its nested messages are flattened to at most `depth` levels. The number of levels
+    is chosen to best match `shared`, the columns of the table's other queues.
+
+    Raises `ValueError` if there would be too many columns.
     """
     moved = [move_column(column, before, after) for column in columns]
     if columns and before is None:
         return []
     is_complete = not columns
     for levels in depths() if columns else sorted(depths(depth), key=partial(_differences, after, shared)):
-        former = [move_column(each, before, after) for each in field_columns(before, levels)] if before else []
+        former = [move_column(col, before, after) for col in field_columns(before, levels)] if before else []
         if columns and not _reads_all(moved, former):
             continue
         is_complete = True
@@ -88,10 +105,14 @@ def follow_message(
 
 
 def _differences(message: MessageType, shared: Sequence[Column], levels: int) -> tuple[int, int]:
-    """Count the columns that cannot continue the `shared` ones with their names, and those that would change them."""
+    """Measure how well a protobuf message type matches existing table columns, `shared`.
+
+    The message is flattened to columns down to the nesting depth `levels`, and columns of the same name are compared.
+    Return the number of incompatible types, and the number of types that differ at all.
+    """
     types = {column.name: arrow_type(column.type) for column in shared}
     columns = name_columns(field_columns(message, levels), MESSAGE_COLUMNS, PREFIX) if shared else ()
-    pairs = [(types[each.name], arrow_type(each.type)) for each in columns if each.name in types]
+    pairs = [(types[col.name], arrow_type(col.type)) for col in columns if col.name in types]
     return sum(common_type(*pair) is None for pair in pairs), sum(stored != wanted for stored, wanted in pairs)
 
 
@@ -103,17 +124,21 @@ def _follow(
     *,
     may_add: bool,
 ) -> list[Column]:
-    """Apply the difference between the `former` and the present `fields` to columns, or to the members of a struct."""
-    old, new = ({each.path: each.type for each in version} for version in (former, fields))
+    """Update a list of columns, or of struct fields, for a new version of their protobuf message type.
+
+    `former` lists the columns that the old version would yield, and `fields` those of the new version. With `may_add`,
+    new protobuf fields get new columns.
+    """
+    old, new = ({col.path: col.type for col in version} for version in (former, fields))
     result = [
-        replace(each, type=_follow_type(each.type, old[each.path], new[each.path], may_add=may_add))
-        if not each.expression and each.path in old and each.path in new
-        else each
-        for each in columns
+        replace(col, type=_follow_type(col.type, old[col.path], new[col.path], may_add=may_add))
+        if not col.expression and col.path in old and col.path in new
+        else col
+        for col in columns
     ]
-    changed = (each for each in fields if may_add and not (each.path in old and _is_alike(old[each.path], each.type)))
-    added = [each for each in changed if not any(_holds(column, each) for column in result)]
-    return [*result, *name_columns(added, (*reserved, *(each.name.lower() for each in result)), PREFIX)]
+    changed = (col for col in fields if may_add and not (col.path in old and _is_alike(old[col.path], col.type)))
+    added = [col for col in changed if not any(_holds(column, col) for column in result)]
+    return [*result, *name_columns(added, (*reserved, *(col.name.lower() for col in result)), PREFIX)]
 
 
 def _follow_type(stored: ColumnType, old: ColumnType, new: ColumnType, *, may_add: bool) -> ColumnType:
@@ -128,7 +153,10 @@ def _follow_type(stored: ColumnType, old: ColumnType, new: ColumnType, *, may_ad
 
 
 def _is_alike(one: ColumnType, other: ColumnType) -> bool:
-    """Return whether a column of one type can follow a field to the other."""
+    """Return whether two column types are compatible.
+
+    If they are, an existing column can be kept when its protobuf field changes from one type to the other.
+    """
     if one.members or other.members:
         return one.name == other.name and (
             one.name == "STRUCT" or _is_alike(one.members[0].type, other.members[0].type)
@@ -143,18 +171,21 @@ def _holds(column: Column, field: Column) -> bool:
 
 
 def _is_inside(field: Column, column: Column) -> bool:
-    """Return whether a column has the JSON text of a message with this field."""
+    """Return whether a field lies within a message that a STRING column stores as JSON text."""
     depth = len(column.path)
     return column.type.name == "STRING" and 0 < depth < len(field.path) and field.path[:depth] == column.path
 
 
 def _reads_all(columns: Sequence[Column], fields: Sequence[Column]) -> bool:
     read = [column for column in columns if not column.expression]
-    return all(any(each.path == field.path or _is_inside(field, each) for each in read) for field in fields)
+    return all(any(col.path == field.path or _is_inside(field, col) for col in read) for field in fields)
 
 
 class _Place(NamedTuple):
-    """What a path has reached: a message, the container of a repeated field, or a scalar."""
+    """Describes what a column's field path points to in a protobuf message type.
+
+    That is a nested message, a whole repeated field, or a scalar value.
+    """
 
     message: Descriptor | None
     field: FieldDescriptor | None = None
@@ -172,7 +203,10 @@ class _Place(NamedTuple):
 
 
 def _move(column: Column, old: _Place, new: _Place) -> Column:
-    """Move a column whose path begins at the same place in both versions."""
+    """Return a column with its field path updated for a new version of the protobuf message type.
+
+    The path is relative to `old` in the old version, and to `new` in the new version.
+    """
     path, kind = column.path, column.type
     if has_encoded_elements(column, old.message):
         return _move_value(column, old, new)
@@ -216,21 +250,26 @@ def _move_value(column: Column, old: _Place, new: _Place) -> Column:
 
 def _move_field(name: str, rest: Column, old: Descriptor, new: Descriptor) -> Column:
     field = old.fields_by_name.get(name) or next(
-        (each for each in old.fields if each.name.lower() == name.lower()), None
+        (other for other in old.fields if other.name.lower() == name.lower()), None
     )
     if field and (successor := _successor(field, new)):
         step = name if successor.name == field.name else successor.name
         return _below((step,), _move(rest, _Place.of(field), _Place.of(successor)))
     if group := old.oneofs_by_name.get(name):
         successors = filter(None, (_successor(member, new) for member in group.fields))
-        names = [each.containing_oneof.name for each in successors if each.containing_oneof]
+        names = [member.containing_oneof.name for member in successors if member.containing_oneof]
         return _below((names[0] if names and name not in names else name,), rest)
-    is_taken = any(each.name.lower() == name.lower() and _successor(each, old) for each in new.fields)
+    is_taken = any(other.name.lower() == name.lower() and _successor(other, old) for other in new.fields)
     return _below((_REMOVED, name) if is_taken else (name,), rest)
 
 
 def _successor(field: FieldDescriptor, message: Descriptor) -> FieldDescriptor | None:
-    """Find a field in another version: by its number, or else by its name if that has a new number."""
+    """Return the field of `message` that corresponds to `field`, or None if there is none.
+
+    `message` is a different version of the protobuf type that `field` belongs to. The field with the same number
+    matches if it has the same wire type or name. Otherwise the field with the same name matches, unless its number
+    belonged to a field of its wire type in the version that `field` is from.
+    """
     same = message.fields_by_number.get(field.number)
     if same and (wire_type(same) == wire_type(field) or same.name == field.name):
         return same

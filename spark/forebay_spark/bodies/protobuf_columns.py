@@ -1,4 +1,4 @@
-"""Derives the columns of a protobuf message, and checks a schema against it."""
+"""Derives table columns from a protobuf message type, and checks user-defined columns against that type."""
 
 from collections.abc import Iterator, Sequence
 from itertools import islice
@@ -11,7 +11,10 @@ from forebay_spark.bodies.proposal import MAX_COLUMNS, name_columns, within_limi
 from forebay_spark.bodies.protobuf import BASE64, DURATION, FREE_FORM, TIMESTAMP, UTF8, choices, map_value, wrapped
 
 MAX_FIELDS = 2000
-"""Messages after this many fields are JSON text, since types that share their parts can have millions of paths."""
+"""Number of protobuf fields after which further nested messages are stored as JSON text.
+
+Without a limit, message types that reuse each other could expand to millions of columns.
+"""
 
 _STRING = ColumnType("STRING")
 _SCALARS = {
@@ -32,12 +35,18 @@ PREFIX = "message_"
 
 
 def depths(deepest: int = MAX_MESSAGE_DEPTH) -> range:
-    """Return the depths beyond which messages can be JSON text. The first that gives a valid schema applies."""
+    """Return the depths to try when flattening nested protobuf messages into columns, deepest first.
+
+    Messages that are nested below the chosen depth are stored as JSON text.
+    """
     return range(deepest, MIN_MESSAGE_DEPTH - 1, -1)
 
 
 def propose_columns(message: MessageType, depth: int = MAX_MESSAGE_DEPTH) -> tuple[Column, ...]:
-    """Return a column for each field, with nested messages flattened, as far as the limits of a schema allow."""
+    """Propose a table column for each field of a protobuf message type.
+
+    Nested messages are flattened to at most `depth` levels, or fewer if the schema would become too large.
+    """
     for levels in depths(depth):
         fields = field_columns(message, levels)
         if len(columns := within_limits(name_columns(fields, MESSAGE_COLUMNS, PREFIX))) == len(fields):
@@ -78,7 +87,11 @@ def _check(name: str, path: JsonPath, kind: ColumnType, message: Descriptor | No
 
 
 def field_columns(message: MessageType, levels: int) -> list[Column]:
-    """Return the columns without their names, and one more if they are too many."""
+    """Return a column, still without a name, for each field of a protobuf message type.
+
+    Nested messages are flattened to `levels` levels. The list ends after `MAX_COLUMNS` + 1 columns, which is enough to
+    show that there are too many.
+    """
     return list(islice(_Walk(levels).message(message.descriptor, (), ()), MAX_COLUMNS + 1))
 
 

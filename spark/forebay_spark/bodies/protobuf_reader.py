@@ -1,7 +1,7 @@
-"""Converts decoded protobuf messages to Arrow, one field of many messages at a time.
+"""Converts decoded protobuf messages to Arrow columns, one field of many messages at a time.
 
-A value whose column has its usual type goes there directly. Any other is written as JSON first, so that paths, types
-and misfits mean the same as in JSON bodies.
+If a column has the natural type for its field, the values are converted directly. Otherwise they are converted to JSON
+first, so that paths, type conversions and errors work as they do for JSON bodies.
 """
 
 from binascii import b2a_base64
@@ -52,12 +52,15 @@ _ARROW_TYPES = {
 }
 _FLOATS = {(FieldDescriptor.CPPTYPE_FLOAT, "FLOAT"), (FieldDescriptor.CPPTYPE_DOUBLE, "DOUBLE")}
 _as_list = itemgetter(slice(None))
-"""Quicker than iterating over a repeated field."""
+"""Copies a repeated field to a list by slicing, which is quicker than iterating over it."""
 _base64 = partial(b2a_base64, newline=False)
 
 
 class _Values:
-    """Messages, scalars or containers of one type. Those without a `field` or a `message` are texts."""
+    """A list of protobuf values of the same type: messages, scalars, or the contents of repeated fields.
+
+    `field` or `message` describes the type. If neither is given, the values are strings.
+    """
 
     def __init__(
         self,
@@ -77,23 +80,23 @@ class _Values:
 
     @cached_property
     def unwrapped(self) -> "_Values":
-        """The values of wrappers such as `Int32Value`, or else these."""
+        """The inner values if these are wrappers such as `Int32Value`, or else this object."""
         only = self.message and wrapped(self.message)
         return _Values(list(map(attrgetter(only.name), self.items)), only) if only else self
 
     def chosen(self, group: OneofDescriptor) -> list[str | None]:
-        """Return the member of a `oneof` that each message has."""
+        """Return, for each message, the name of the `oneof` member that is set, or None."""
         if group.name not in self._choices:
             self._choices[group.name] = list(map(methodcaller("WhichOneof", group.name), self.items))
         return self._choices[group.name]
 
 
 class _Child(NamedTuple):
-    """The values one step below others."""
+    """The result of reading one field or element from each of a list of protobuf values."""
 
     values: _Values
     rows: NDArray[np.intp] | None = None
-    """The parents that have one. None if all do."""
+    """Indexes of the parents that have a value, or None if all do."""
 
 
 class ProtobufReader:
@@ -106,14 +109,17 @@ class ProtobufReader:
         self._json = JsonConverter(columns, zone)
 
     def read(self, messages: list[Any], kind: Descriptor) -> list[Converted]:
-        """Return the columns of whole bodies."""
+        """Convert decoded protobuf message bodies of the type `kind` to this reader's columns."""
         return self._members(_Values(messages, message=kind), self._columns, (), "")
 
     def _members(self, parent: _Values, columns: Sequence[Column], base: JsonPath, prefix: str) -> list[Converted]:
         return [self._column(parent, column, base, prefix) for column in columns]
 
     def _column(self, values: _Values, column: Column, base: JsonPath, prefix: str) -> Converted:
-        """Read a column whose path begins at `values`, which are at the path `base` themselves."""
+        """Extract one column from a list of protobuf values.
+
+        `base` is the path from the message body to `values`, and the column's path continues from there.
+        """
         if not values.items:
             return _nulls(column.type, 0)
         if not column.path:
@@ -134,8 +140,12 @@ class ProtobufReader:
         return inner if child.rows is None else spread(inner, child.rows, len(values.items))
 
     def _former_message(self, values: _Values, column: Column, base: JsonPath, prefix: str) -> Converted:
-        """Read a field of a message that is `bytes` now. Unless a column has those, the misfit keeps the body."""
-        rows = [] if base in self._json.ends else [row for row, each in enumerate(values.items) if each]
+        """Return nulls for a column that reads from a nested message whose type has since changed to `bytes`.
+
+        Unless another column stores those bytes, each row that has any gets an error. The error ensures that the
+        archive keeps the row's body.
+        """
+        rows = [] if base in self._json.ends else [row for row, item in enumerate(values.items) if item]
         problem = "its message has become bytes: add a STRING column for them"
         nulls = _nulls(column.type, len(values.items))
         return nulls._replace(problems=[(prefix + column.name, dict.fromkeys(rows, problem))])
@@ -147,7 +157,10 @@ class ProtobufReader:
         return self._json.members(values.json, [column], base, prefix)[0]
 
     def _child(self, values: _Values, step: str | int, siblings: Collection[str | int]) -> _Child | None:
-        """Take one step of a path, or return None if only JSON can."""
+        """Select the field name or array index `step` from each protobuf value.
+
+        Return None if this is possible only after converting the values to JSON.
+        """
         items = values.items
         field = values.field
         message = values.message
@@ -155,13 +168,13 @@ class ProtobufReader:
         if values.are_containers and field:
             if isinstance(step, str) or map_value(field):
                 return None
-            is_set = [step < len(each) for each in items]
-            return _some([each[step] for each in compress(items, is_set)], field, is_set)
+            is_set = [step < len(item) for item in items]
+            return _some([item[step] for item in compress(items, is_set)], field, is_set)
         if isinstance(step, int):
             return None
         if message and has_fields(message):
             names = [*message.fields_by_name, *(group.name for group in choices(message))]
-            spellings = [step] if step in names else [each for each in names if each.lower() == step.lower()]
+            spellings = [step] if step in names else [name for name in names if name.lower() == step.lower()]
             if len(spellings) == 1 and (spellings[0] == step or spellings[0] not in siblings):
                 return _field(values, message, spellings[0])
             if not spellings and step != BASE64:  # a later descriptor set has removed it
@@ -190,7 +203,7 @@ class ProtobufReader:
         if not values.are_containers:  # the field was repeated in an earlier descriptor set
             if kind.name == "MAP" or not (values.message or field.type in (field.TYPE_STRING, field.TYPE_BYTES)):
                 return None
-            containers = [[each] if field.has_presence or each else [] for each in containers]
+            containers = [[item] if field.has_presence or item else [] for item in containers]
         sizes = list(map(len, containers))
         self._writer.spend(sum(sizes))
         keys = None
@@ -198,15 +211,15 @@ class ProtobufReader:
             if (parts := entry_fields(field)) is None:
                 return None
             if not map_value(field):
-                containers = [dict(map(attrgetter(parts[0].name, parts[1].name), each)) for each in containers]
+                containers = [dict(map(attrgetter(parts[0].name, parts[1].name), items)) for items in containers]
             containers = list(map(map_entries, containers))
             sizes = list(map(len, containers))
-            keys = [map_key(key) for each in containers for key, _ in each]
-            elements = _Values([value for each in containers for _, value in each], parts[1])
+            keys = [map_key(key) for pairs in containers for key, _ in pairs]
+            elements = _Values([value for pairs in containers for _, value in pairs], parts[1])
         else:
             if map_value(field):
                 containers = [
-                    [each.GetEntryClass()(key=k, value=v) for k, v in map_entries(each)] for each in containers
+                    [items.GetEntryClass()(key=k, value=v) for k, v in map_entries(items)] for items in containers
                 ]
                 sizes = list(map(len, containers))
             elements = _Values(list(chain.from_iterable(map(_as_list, compress(containers, sizes)))), field)
@@ -217,7 +230,7 @@ class ProtobufReader:
 
 
 def spread(converted: Converted, rows: NDArray[np.intp], size: int) -> Converted:
-    """Put values into some of a number of rows, and null into the others."""
+    """Expand a column to `size` rows, with its values at the indexes `rows` and null elsewhere."""
     has_content = np.zeros(size, np.bool_)
     if not len(rows):
         return Converted(pa.nulls(size, converted.values.type), has_content, [])
@@ -246,28 +259,35 @@ def _field(parent: _Values, message: Descriptor, name: str) -> _Child:
         return _Child(_Values(list(map(attrgetter(name), parent.items)), field, are_containers=is_repeated(field)))
     if field.containing_oneof and len(field.containing_oneof.fields) > 1:
         chosen = parent.chosen(field.containing_oneof)
-        is_set = [each == name for each in chosen] if name in chosen else [False] * len(chosen)
+        is_set = [member == name for member in chosen] if name in chosen else [False] * len(chosen)
     else:
         is_set = list(map(methodcaller("HasField", name), parent.items))
     return _some(list(map(attrgetter(name), compress(parent.items, is_set))), field, is_set)
 
 
 def _as_text(values: _Values, step: str) -> _Child | None:
-    """Take the step that reads bytes as text, or a text or a message as bytes."""
+    """Convert protobuf values to text, if the path element `step` is `utf8` or `base64`.
+
+    `utf8` applies to a bytes field, and `base64` to a string or a message. Return None in any other case.
+    """
     field = values.field
     if field is None:
         return None
     if step == UTF8 and field.type == field.TYPE_BYTES:
         return _Child(_Values(values.items))
     if step == BASE64 and field.type == field.TYPE_STRING:
-        return _Child(_Values([_base64(each.encode() if isinstance(each, str) else each) for each in values.items]))
+        return _Child(_Values([_base64(item.encode() if isinstance(item, str) else item) for item in values.items]))
     if step == BASE64 and values.message and has_fields(values.message):
-        return _Child(_Values([_base64(each.SerializePartialToString(deterministic=True)) for each in values.items]))
+        return _Child(_Values([_base64(msg.SerializePartialToString(deterministic=True)) for msg in values.items]))
     return None
 
 
 def _scalars(values: _Values, kind: ColumnType) -> pa.Array | None:
-    """Return None unless the column has a usual type of these values. Raises `ArrowInvalid` if one does not fit."""
+    """Convert protobuf scalar values to an Arrow array of the column type `kind`, on a fast path.
+
+    Return None if there is no direct conversion from the field's type to `kind`. Raises `ArrowInvalid` if a value does
+    not fit.
+    """
     items = values.items
     field = values.field
     target = arrow_type(kind)
@@ -281,7 +301,7 @@ def _scalars(values: _Values, kind: ColumnType) -> pa.Array | None:
     if kind.name == "STRING":
         if field.enum_type:
             names = enum_names(field)
-            return pa.array([names.get(each) or str(each) for each in items], target)
+            return pa.array([names.get(item) or str(item) for item in items], target)
         return pa.array(map(_base64, items), target, size=len(items)) if field.type == field.TYPE_BYTES else None
     if (field.cpp_type, kind.name) in _FLOATS:
         numbers = np.array(items, np.float32 if kind.name == "FLOAT" else np.float64)

@@ -1,7 +1,8 @@
-"""Converts a column of JSON values to a scalar type.
+"""Converts a column of JSON values to a scalar SQL type, such as INT or TIMESTAMP.
 
-Arrow converts the usual spellings, which a pattern selects so that no cast can fail or overflow. `convert_value`
-decides about the others, once for each distinct value. So a misfit costs its neighbors nothing.
+Regular expressions pick out the values in common formats, which Arrow can safely cast in bulk. The remaining values go
+through the slower `convert_value`, once per distinct value. An invalid value therefore does not slow down the rest of
+the column.
 """
 
 from collections.abc import Iterator, Sequence
@@ -20,17 +21,23 @@ from forebay_spark.bodies.values import INTEGER_BITS, MisfitError, convert_value
 MAX_SHOWN_BYTES = 40
 
 _DAY = r"(19[89]|2[01]\d)\d-((0[1-9]|1[0-2])-(0[1-9]|1\d|2[0-8])|(0[13-9]|1[0-2])-(29|30)|(0[13578]|1[02])-31)"
-"""The dates from 1980 to 2199, whose nanoseconds are positive and fit 64 bits, except for leap days."""
+"""A regular expression for the dates from 1980 to 2199, except February 29.
+
+As nanoseconds since the epoch, all of these dates are positive and fit in 64 bits.
+"""
 _TIME = rf"{_DAY}[T ]([01]\d|2[0-3]):[0-5]\d:[0-5]\d"
 _OFFSET = r"(Z|[-+][01]\d:?[0-5]\d)"
 _EPOCH_FORMS = {"SECONDS": (11, "s"), "MILLISECONDS": (14, "ms"), "MICROSECONDS": (17, "us")}
-"""The digits with which a time stays below the year 9999, and Arrow's name of the unit."""
+"""For each epoch unit: the maximum digits that keep a time below the year 9999, and Arrow's name of the unit."""
 _NO_TEXT = pa.nulls(1, pa.binary())[0]
-"""`pa.scalar` would import pandas into every process that plans a query."""
+"""A null binary scalar. It is not made with `pa.scalar`, which would import pandas into every query planner."""
 
 
 def convert_scalars(texts: Sequence[Any], kind: ColumnType, zone: tzinfo) -> tuple[pa.Array, dict[int, str]]:
-    """Convert buffers of valid JSON. Return the values, and the problem of each misfit by its index."""
+    """Convert JSON texts, which must be valid JSON, to a scalar type.
+
+    Return the values, and a problem for each index whose value does not fit.
+    """
     # No JSON text contains a zero byte.
     rest = pc.split_pattern(pa.array([b"\0".join(texts)]), b"\0").values[: len(texts)]
     rest = _without(rest, pc.equal(rest, NULL))
@@ -57,7 +64,7 @@ def convert_scalars(texts: Sequence[Any], kind: ColumnType, zone: tzinfo) -> tup
 
 
 def describe_misfit(expected: object, text: Any, detail: str = "") -> str:
-    """Say what was found in place of a type."""
+    """Return an error text of the form "expected TYPE, found VALUE", with a long value shortened."""
     shown = bytes(memoryview(text)[:MAX_SHOWN_BYTES]).decode(errors="replace")
     more = "..." if len(text) > MAX_SHOWN_BYTES else ""
     return f"expected {expected}, found {' '.join(shown.split())}{more}{f' ({detail})' if detail else ''}"
@@ -70,7 +77,10 @@ def _without(texts: pa.Array, mask: pa.Array) -> pa.Array:
 
 
 def _usual_forms(kind: ColumnType, zone: tzinfo) -> Iterator[tuple[str, tuple[pa.DataType, ...]]]:
-    """Yield patterns, each with the types by way of which Arrow casts its matches."""
+    """Yield regular expressions for the common JSON formats of a column type, which Arrow can cast in bulk.
+
+    Each comes with the intermediate Arrow types to cast through on the way to the column type.
+    """
     if kind.name in INTEGER_BITS:
         digits = len(str(1 << INTEGER_BITS[kind.name] - 1)) - 1
         yield rf'"?-?\d{{1,{digits}}}"?', ()

@@ -1,4 +1,4 @@
-"""Defines which JSON values fit a scalar type, one value at a time."""
+"""Converts a single JSON value to a scalar column type, and defines which values are valid for each type."""
 
 import math
 import re
@@ -19,18 +19,27 @@ _TIME = re.compile(
     rf"({_DATE.pattern}(?:[T ]\d\d(?::\d\d(?::\d\d(?:[.,]\d+)?)?)?|$)) ?(?:(Z|UTC|GMT)|([-+]\d\d(?::?[0-5]\d)?))?"
 )
 _DOUBTFUL_SECONDS = re.compile(rb'"(?!\s*\d{9,10}(\.\d*)?\s*").*|(19|20)\d\d[01]\d[0-3]\d(\d{4})?')
-"""Matches numbers that may be written times, such as `"12.30"` and `20260301`."""
+"""Matches JSON numbers that are too ambiguous to be read as Unix seconds.
+
+For example, `"12.30"` may be a time of day, and `20260301` may be a date.
+"""
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 _EXACT = Context(prec=1000, traps=[Inexact, InvalidOperation])
 _decode_string = msgspec.json.Decoder(str).decode
 
 
 class MisfitError(ValueError):
-    """A value does not fit its type. The message is empty unless there is more to say."""
+    """A JSON value cannot be converted to its column's type.
+
+    The exception's text is an optional detail, and may be empty.
+    """
 
 
 def convert_value(token: bytes, kind: ColumnType, zone: tzinfo) -> object:
-    """Return the value of a JSON text other than `null`. Raises `MisfitError`."""
+    """Convert one JSON value, given as text, to a Python value of the column type `kind`.
+
+    The value must not be `null`. Raises `MisfitError` if it does not fit the type.
+    """
     try:
         text = _decode_string(token) if token.startswith(b'"') else token.decode()
     except (ValueError, msgspec.DecodeError):

@@ -12,18 +12,18 @@ from forebay_spark.compaction.tokens import HEADER, append_times, clamp_to_int64
 
 
 class SegmentOrigin(NamedTuple):
-    """The segment that entries were read from."""
+    """Identifies the Redis stream, and the place in it, from which some backlog entries were read."""
 
     owner: str
     kind: str
     """`B` (backlog) or `D` (deferred)."""
     segment: int
     position: int = 0
-    """Number of entries in the segment before the first of these."""
+    """The index, within the Redis stream, of the first entry that was read."""
 
 
 class EntryColumns:
-    """Builds Arrow columns from the entries of one segment. Token fields are null for a corrupt entry."""
+    """Builds Arrow columns from the entries of one Redis stream. The article fields are null for a corrupt entry."""
 
     def __init__(self, origin: SegmentOrigin, ids: Sequence[bytes], entries: Sequence[bytes]) -> None:
         self.origin = origin
@@ -39,7 +39,7 @@ class EntryColumns:
         return pa.repeat(pa.scalar(value, kind), len(self.entries))
 
     def header_field(self, name: str) -> pa.Array:
-        """Return one field of the token headers as a column."""
+        """Return one header field of the entries (references to articles) as a column."""
         return pa.array(clamp_to_int64(self._headers[name].astype(np.uint64)), pa.int64(), mask=self._corrupt)
 
     def message_ids(self) -> pa.Array:
@@ -56,7 +56,7 @@ class EntryColumns:
 
 
 class ColumnSpec(NamedTuple):
-    """A column's type and the function that builds it."""
+    """Defines one DataFrame column for spilled Redis entries: its type, and the function that computes it."""
 
     type: str
     """The Spark SQL type name."""
@@ -76,7 +76,10 @@ COLUMNS = {
     "message_id": ColumnSpec("binary", EntryColumns.message_ids),
     "entry": ColumnSpec("binary", lambda columns: pa.array(columns.entries, pa.binary())),
 }
-"""All columns by name. Times are milliseconds since the epoch, and sizes are bytes."""
+"""The DataFrame columns that are available for the entries spilled to Redis, by name.
+
+Times are milliseconds since the epoch, and sizes are bytes.
+"""
 
 
 def schema_ddl(names: Iterable[str]) -> str:

@@ -1,9 +1,17 @@
-"""The in-memory compaction algorithm for one peer's backlog or deferred entries.
+"""Decides in memory which entries to drop from an Outfeed's backlog for one peer, and drops them.
 
-An entry is dropped if it is too old, if it duplicates the message ID of one that arrived earlier, or if the total size
-exceeds the limit (oldest first). These changes are found for all entries together and can then be applied to any range
-of them, which also sorts that range by arrival time. A corrupt entry, one that is too short to be a token, has no
-arrival time or message ID. It is always kept, and is sorted by the time when it was appended.
+Each entry refers to an article. The same algorithm applies to the peer's deferred entries. An entry is dropped in these
+cases:
+
+- It is too old.
+- An entry that arrived earlier has the same message ID.
+- The total size exceeds the limit. The oldest entries are dropped first.
+
+The changes are found by examining all entries together. They can then be applied to any range of the entries, which
+also sorts that range by arrival time.
+
+An entry is corrupt if it is too short to hold an arrival time and a message ID. Such an entry is always kept, and is
+sorted by the time when it was appended to Redis.
 """
 
 from collections.abc import Mapping, Sequence
@@ -19,17 +27,23 @@ from forebay_spark.compaction.tokens import HEADER, clamp_to_int64, identity, pa
 Numbers = NDArray[np.int64]
 Mask = NDArray[np.bool_]
 Changes = NDArray[Any]
-"""An array of `CHANGE`, sorted by position."""
+"""A NumPy array of the drops and updates that a compaction makes to a backlog's entries.
+
+Its records have the type `CHANGE`, and are sorted by the entry's position.
+"""
 
 DROP_REASONS: tuple[Reason, ...] = ("limit-age", "duplicate", "limit-bytes")
 """Reasons for dropping an entry, in the order in which they are checked."""
 KEEP = 0
 DROP_CODES = {reason: code for code, reason in enumerate(DROP_REASONS, KEEP + 1)}
 CHANGE = np.dtype([("position", "i8"), ("reason", "i1"), ("release", "?"), ("tries", "u2"), ("appended", "i8")])
-"""A change to the entry at `position`.
+"""The NumPy record type that says how a compaction changes the backlog entry at `position`.
 
-With a `reason` in `DROP_CODES` it is dropped, and `release` is set for one entry per feed log sequence number that no
-kept entry has. With `KEEP` it takes over the `tries` and the `appended` time of its duplicates.
+If `reason` is in `DROP_CODES`, the entry is dropped. `release` then tells the Outfeed to release the stored article. It
+is set only if no kept entry refers to that article, and only on one entry per article.
+
+If `reason` is `KEEP`, the entry is kept, but gets the attempt count `tries` and the time `appended` that were merged
+from its duplicates.
 """
 
 
@@ -38,9 +52,9 @@ class CompactionLimits:
     """Age and size limits. None means unlimited."""
 
     oldest: int | None = None
-    """Articles that arrived before this time (milliseconds since the epoch) are dropped."""
+    """The age limit, as a time in milliseconds since the epoch. Compaction drops the articles that arrived earlier."""
     max_bytes: int | None = None
-    """Maximum total size of the entries kept for one owner and kind."""
+    """Maximum total size of the entries kept for one peer. Its backlog and its deferred entries count separately."""
 
     def __bool__(self) -> bool:
         return self.oldest is not None or self.max_bytes is not None
@@ -51,19 +65,25 @@ class CompactionResult:
     """The outcome of compacting a list of entries."""
 
     entries: list[bytes]
-    """The entries that were kept, oldest first."""
+    """The backlog entries that remain after compaction, oldest first."""
     appended: Numbers
-    """The time when each was first appended, in milliseconds since the epoch."""
+    """For each item of `entries`, the time at which it was first added to the backlog in Redis.
+
+    Times are in milliseconds since the epoch.
+    """
     dropped: dict[Reason, int]
     """Number of dropped entries by reason."""
     released: dict[Reason, list[bytes]]
-    """Dropped entries whose article must be released."""
+    """The dropped entries for which the Outfeed must release the stored article, grouped by drop reason."""
     changed: bool
     """Whether the entries or their order differ from the input."""
 
 
 def find_changes(entries: Sequence[bytes], appended: Numbers, limits: CompactionLimits) -> Changes:
-    """Return the changes to all entries of one kind, given in stream order together with their append times."""
+    """Return what to drop or merge among a peer's backlog entries, or among its deferred entries.
+
+    `entries` are in stream order, and `appended` has their append times.
+    """
     table = EntryTable(entries, appended)
     changes = np.zeros(len(entries), CHANGE)
     order, tries = table.order(), table.tries.copy()
@@ -80,7 +100,10 @@ def find_changes(entries: Sequence[bytes], appended: Numbers, limits: Compaction
 
 
 def changes_in(changes: Changes, start: int, count: int) -> Changes:
-    """Return the changes to `count` entries from position `start` on, with positions relative to `start`."""
+    """Select the planned changes that concern `count` backlog entries, beginning at the index `start`.
+
+    The entry indexes in the result are relative to `start`.
+    """
     first, stop = np.searchsorted(changes["position"], (start, start + count))
     selected: Changes = changes[first:stop].copy()
     selected["position"] -= start
@@ -88,7 +111,7 @@ def changes_in(changes: Changes, start: int, count: int) -> Changes:
 
 
 def apply_changes(entries: Sequence[bytes], appended: Numbers, changes: Changes) -> CompactionResult:
-    """Apply changes to entries, and sort those that remain."""
+    """Drop or update the backlog entries as `changes` says, and sort the remaining ones by arrival time."""
     table = EntryTable(entries, appended)
     merged = changes[changes["reason"] == KEEP]
     table.appended[merged["position"]] = merged["appended"]
@@ -109,12 +132,15 @@ def apply_changes(entries: Sequence[bytes], appended: Numbers, changes: Changes)
 
 
 def count_corrupt(entries: Sequence[bytes]) -> int:
-    """Return the number of entries that are too short to be a token."""
+    """Return the number of entries that are too short to be a reference to an article."""
     return int(np.count_nonzero(np.fromiter(map(len, entries), np.int64, len(entries)) <= HEADER.itemsize))
 
 
 class EntryTable:
-    """Entries and their header fields as columns. Methods take arrays of row numbers in output order."""
+    """A backlog's entries, with their header fields as NumPy columns for sorting and deduplication.
+
+    Each entry is one row. Methods take arrays of row numbers, in the order that the entries should have in the result.
+    """
 
     def __init__(self, entries: Sequence[bytes], appended: Numbers) -> None:
         headers = parse_headers(entries)
@@ -127,16 +153,20 @@ class EntryTable:
         self.tries = headers["tries"].astype(np.int64)
 
     def order(self) -> Numbers:
-        """Return all rows, sorted by arrival time and sequence number."""
+        """Return the indexes of all backlog entries, sorted by their articles' arrival time and sequence number."""
         return np.lexsort((self.seq, self.arrival))
 
     def take(self, rows: Numbers) -> list[bytes]:
-        """Return the entries of the given rows."""
+        """Return the raw backlog entries at the indexes `rows`."""
         entries = self.entries
         return [entries[row] for row in rows.tolist()]
 
     def releasable(self, kept: Numbers, dropped: Mapping[Reason, Numbers]) -> dict[Reason, Numbers]:
-        """Return the first dropped row for each sequence number that no kept row has."""
+        """Return the dropped rows for which the Outfeed must release the stored article.
+
+        An article is released only if no kept row refers to it. If several dropped rows refer to it, only one is
+        returned.
+        """
         held, rows = self.seq[kept[self.valid[kept]]], {}
         for reason, drop in dropped.items():
             _, first = np.unique(self.seq[drop], return_index=True)
@@ -146,7 +176,10 @@ class EntryTable:
         return rows
 
     def drop_mask(self, reason: Reason, order: Numbers, limits: CompactionLimits) -> Mask:
-        """Return a mask of the rows to drop for one reason."""
+        """Return a mask of the backlog entries to drop for `reason`: too old, duplicate or over the size limit.
+
+        `order` has the indexes of the entries to consider, and the mask has one value for each.
+        """
         if reason == "limit-age":
             return self._expired(order, limits.oldest)
         if reason == "duplicate":
@@ -161,7 +194,10 @@ class EntryTable:
         return mask
 
     def _duplicates(self, order: Numbers) -> Mask:
-        """Mark all but the first row of each message ID, and merge the marked rows into the first."""
+        """Return a mask of the entries whose message ID already occurs earlier in `order`.
+
+        Their attempt counts and append times are merged into the first entry with that ID.
+        """
         seen: dict[bytes | int, int] = {}
         rows = order.tolist()
         # A corrupt entry is keyed by its row number, so it never counts as a duplicate.
@@ -172,13 +208,19 @@ class EntryTable:
         return duplicates
 
     def _merge(self, first: Numbers, duplicates: Numbers) -> None:
-        """Give each first row the highest try count and the earliest append time among its duplicates."""
+        """Merge duplicate entries into the entry that is kept for their message ID.
+
+        That entry gets their highest count of delivery attempts, and their earliest append time.
+        """
         np.maximum.at(self.tries, first, self.tries[duplicates])
         np.minimum.at(self.appended, first, self.appended[duplicates])
 
 
 def oldest_excess(sizes: Numbers, droppable: Mask, excess: int) -> Mask:
-    """Return a mask of the oldest droppable entries that total at least `excess` bytes. `sizes` is oldest first."""
+    """Return a mask of the oldest `droppable` entries that must be dropped to free at least `excess` bytes.
+
+    `sizes` has the size of each entry, oldest first.
+    """
     droppable_sizes = np.where(droppable, sizes, 0)
     drop: Mask = droppable & (np.cumsum(droppable_sizes) - droppable_sizes < excess)
     return drop

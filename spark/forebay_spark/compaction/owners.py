@@ -31,18 +31,22 @@ from forebay_spark.compaction.tokens import append_times
 
 
 class Backlog(NamedTuple):
-    """The size of one owner's spool."""
+    """The size of one backlog in Redis, such as that of a peer."""
 
     name: str
-    """The name by which users know it."""
+    """The name under which the backlog is reported to users."""
     stored_bytes: int
-    """Approximate bytes of Redis' memory."""
+    """Approximate bytes of Redis memory that the backlog uses."""
     work_bytes: int
-    """Size of the entries that a run may have to read."""
+    """Size in bytes of the entries that a compaction may have to read."""
 
 
 def seal_owners(task: CompactionTask) -> dict[str, Backlog]:
-    """Separate the present backlogs from later arrivals, and return those that are not empty."""
+    """Prepare a service's backlogs in Redis for compaction, and return the sizes of the nonempty ones.
+
+    The Redis stream that each backlog is appending to is closed, so that later entries go to a new stream. Backlogs
+    that need no compaction are left open.
+    """
     with task.location.connect() as compactor:
         sealed = []
         for owner in compactor.owners():
@@ -52,13 +56,16 @@ def seal_owners(task: CompactionTask) -> dict[str, Backlog]:
                     continue
                 compactor.seal(owner)
                 sealed.append(owner)
-        # All at once, because each service takes a few seconds.
+        # Request all splits at once, because each service takes a few seconds.
         compactor.request_splits(sealed, packed=task.applies_limits)
     return measure_owners(task)
 
 
 def _is_too_small(compactor: Compactor, owner: str, task: CompactionTask, metadata: SpoolMetadata) -> bool:
-    """Return whether a run has nothing to do for a spool. Closing its segment would only add a stream."""
+    """Return whether a backlog in Redis is too small to be worth compacting.
+
+    Such a backlog is skipped, because closing its current Redis stream would only add another stream.
+    """
     if metadata.staged or not metadata.packable or spool_packing_state(metadata).packable:
         return False
     if not task.has_articles:
@@ -66,11 +73,11 @@ def _is_too_small(compactor: Compactor, owner: str, task: CompactionTask, metada
     # Limits, sorting and the removal of duplicates apply to articles however few they are.
     if metadata.state().segments > 1 or metadata.dead.entries or not compactor.reader(owner):
         return False
-    return not needs_rewriting(compactor, [compactor.as_input(owner, each) for each in metadata.packable], task.limits)
+    return not needs_rewriting(compactor, [compactor.as_input(owner, seg) for seg in metadata.packable], task.limits)
 
 
 def measure_owners(task: CompactionTask) -> dict[str, Backlog]:
-    """Return the backlogs that are not empty, by owner."""
+    """Return the sizes of the nonempty backlogs, by the name of their owner, such as a peer."""
     backlogs = {}
     with task.location.connect() as compactor:
         for owner in compactor.owners():
@@ -87,7 +94,9 @@ def measure_owners(task: CompactionTask) -> dict[str, Backlog]:
 
 
 def compact_owners(task: CompactionTask, owners: Iterable[str]) -> Iterator[CompactionStats]:
-    """Compact each owner and yield its statistics. If one fails, the rest continue.
+    """Compact the Redis backlogs named in `owners`, and yield the statistics of each.
+
+    An owner is, for example, an NNTP peer. If one backlog fails, the rest are still compacted.
 
     Raises `SpillSettingsError`, or `OSError` if the URL file cannot be read.
     """
@@ -100,14 +109,14 @@ def _skip_if_too_small(compactor: Compactor, owner: str, task: CompactionTask) -
     # The owner's compaction reports any error.
     with suppress(SpillError):
         if _is_too_small(compactor, owner, task, metadata := compactor.metadata(owner)):
-            entries, size = sum(each.entries for each in metadata.packable), metadata.packable_bytes
+            entries, size = sum(seg.entries for seg in metadata.packable), metadata.packable_bytes
             skipped = Counter({NO_GAIN: entries})
             return CompactionStats(1, entries, size, entries, size, streams_in=1, streams_out=1, skipped=skipped)
     return None
 
 
 def compact_owner(compactor: Compactor, owner: str, task: CompactionTask) -> CompactionStats:
-    """Compact one owner."""
+    """Compact the backlog that a service keeps in Redis for one peer, recipient or publisher (`owner`)."""
     examined = examine_articles(compactor, owner, task, partial(_attempt, compactor, task))
     return pack_owner(compactor, owner, task, examined)
 

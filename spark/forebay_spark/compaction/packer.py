@@ -1,13 +1,17 @@
-"""Pack the segments of a spool into blocks, without changing their entries or their order.
+"""Compresses the entries of a backlog in Redis, without changing their content or their order.
 
-Each step divides the next segments, or the head of a large one, into pieces. Tasks write one packed stream for each
-piece, and one commit swaps them for the originals. The cases in which entries stay as they are:
+A backlog consists of Redis streams, called segments. They are compressed in steps. Each step takes the next few
+segments, or the first part of a large one, and divides their entries among tasks. Each task writes one compressed
+stream, and one atomic commit then replaces the originals with those streams.
 
-- The service is stopped, or of a release that cannot read blocks. It could not deliver them afterwards.
-- The service promotes the step's first segment meanwhile, or drops more than its first piece. The step is repeated
-  without that segment, which the next attempt takes again.
-- Packing would free too little memory. The segment is marked, unless it is small enough to shrink with later ones.
-- The segment is packed already. It is read again only to be merged, once many small ones have accumulated.
+A segment is left unchanged in these cases:
+
+- The service is stopped, or runs a release that cannot read compressed entries and so could not deliver them.
+- During the step, the service starts to deliver the step's first segment, or drops more entries than the first task
+  covers. The step is repeated without that segment, and the next attempt tries the segment again.
+- Compressing it would free too little memory. It is then marked as incompressible, unless it is small enough to be
+  tried again together with later segments.
+- It is already compressed. It is read again only to be merged, once many small compressed segments have accumulated.
 """
 
 from collections import Counter, deque
@@ -35,14 +39,17 @@ from forebay_spark.compaction.tokens import HEADER, append_times, without_messag
 from forebay_spark.errors import AbortedError
 
 READ_BYTES = 500_000
-"""Approximate size of one read, which also keeps each command short for Redis."""
+"""Approximate number of bytes to read from Redis with one command. Small reads do not block Redis for long."""
 PIECES_PER_CORE = 2
 MERGED_SEGMENTS = 8
-"""Packed segments below this fraction of the target size are merged once there are this many in a row."""
+"""Number of consecutive small compressed Redis streams at which they are merged into one.
+
+A stream counts as small if this many of its size fit into the target size of a stream.
+"""
 
 
 class Slice(NamedTuple):
-    """Consecutive entries of one segment."""
+    """A range of consecutive entries in one of a backlog's Redis streams (segments)."""
 
     segment: Input
     after: bytes | None
@@ -51,23 +58,26 @@ class Slice(NamedTuple):
 
 
 Piece = Sequence[Slice]
-"""The entries of one packed stream."""
+"""The ranges of entries that one task compresses into one new Redis stream."""
 StagePieces = Callable[[Plan, Sequence[Piece]], list[Output]]
 
 
 class Step(NamedTuple):
-    """The work for one commit."""
+    """One atomic step in compressing a backlog.
+
+    It lists the Redis streams to replace, and says which of their entries go into each new compressed stream.
+    """
 
     inputs: tuple[Input, ...]
     pieces: Sequence[Piece]
     rest: Remainder | None = None
-    """The end of the last input, which is left for the next step."""
+    """The trailing entries of the last input Redis stream that are left for the next commit, if any."""
 
     @property
     def memory(self) -> int:
-        """Approximate bytes of Redis' memory that the step's entries take."""
+        """Approximate bytes of Redis memory used by the backlog entries that this step will compress."""
         kept = stream_memory(self.rest.entries, self.rest.bytes) if self.rest else 0
-        return sum(stream_memory(each.entries, each.bytes) for each in self.inputs) - kept
+        return sum(stream_memory(seg.entries, seg.bytes) for seg in self.inputs) - kept
 
 
 def pack_owner(
@@ -77,9 +87,10 @@ def pack_owner(
     examined: CompactionStats | None,
     distribute: StagePieces | None = None,
 ) -> CompactionStats:
-    """Pack one owner, and return the statistics of its whole compaction, including any failure.
+    """Compress one backlog in Redis, and return the statistics of its compaction, including any failure.
 
-    `examined` has those of an earlier pass over its articles. `distribute` stages pieces in other tasks.
+    `examined` has the statistics of the preceding pass that sorted and deduplicated the backlog, if there was one. They
+    are included in the result. If `distribute` is given, it writes the compressed streams in other Spark tasks.
     """
     if examined and examined.failed:
         return examined
@@ -98,12 +109,18 @@ def pack_owner(
 
 
 def stage_piece(compactor: Compactor, task: CompactionTask, plan: Plan, piece: Piece) -> list[Output]:
-    """Write a piece as a packed staging stream, if it has any entries left. Raises `SpillError`."""
+    """Compress the backlog entries in `piece` into one temporary Redis stream, for a later commit.
+
+    Return a list with that stream, or an empty list if the entries no longer exist. Raises `SpillError`.
+    """
     return compactor.stage_packed(plan, piece[0].segment.kind, _rows(compactor, task, plan, piece))
 
 
 def _rows(compactor: Compactor, task: CompactionTask, plan: Plan, piece: Piece) -> Iterator[tuple[int, bytes]]:
-    """Yield the append time of each entry, and the data that a block keeps of it."""
+    """Yield (append time, data) for each backlog entry that is to be compressed.
+
+    In an Outfeed's entries, the message ID is replaced with zeros if it need not be kept.
+    """
     omits_ids = task.has_articles and plan.header_bytes == HEADER.itemsize and not task.keep_message_ids
     for segment, after, until, _ in piece:
         for ids, entries in compactor.entries(segment, _entries_in(segment, READ_BYTES), after, until):
@@ -112,26 +129,29 @@ def _rows(compactor: Compactor, task: CompactionTask, plan: Plan, piece: Piece) 
 
 
 class SegmentPacker:
-    """Packs the segments of one owner."""
+    """Compresses the Redis streams of one spilled backlog, by packing many entries into each compressed block."""
 
     def __init__(self, compactor: Compactor, task: CompactionTask, distribute: StagePieces | None) -> None:
         self._compactor = compactor
         self._task = task
         self._distribute = distribute
         self._streams = 0
-        """Change in the number of streams during the current attempt."""
+        """Number of Redis streams that the current compression attempt has added, minus those that it has removed."""
         self._no_gain = 0
-        """Entries that the current attempt has left as they are, because they do not shrink."""
+        """Number of backlog entries that the current attempt left uncompressed because it would save too little."""
         self._shrinking: set[bytes] = set()
-        """The last IDs of large segments that shrink as a whole, although their head does not."""
+        """The large Redis streams that compress well overall, although their first entries do not.
+
+        Each stream is identified by the ID of its last entry.
+        """
 
     def pack(self, plan: Plan) -> Attempt:
-        """Pack the inputs of a plan, none of which is packed yet."""
+        """Compress the input segments of a compaction plan into blocks. None of them may be compressed already."""
         if not plan.reader:
-            entries = sum(each.entries for each in plan.inputs)
+            entries = sum(segment.entries for segment in plan.inputs)
             return Attempt(CompactionStats(skipped=Counter({NOT_PACKED: entries})))
         self._streams = 0
-        self._no_gain = sum(each.entries for each in plan.inputs if each.incompressible)
+        self._no_gain = sum(segment.entries for segment in plan.inputs if segment.incompressible)
         problem = ""
         in_use = 0
         try:
@@ -144,7 +164,11 @@ class SegmentPacker:
         return Attempt(CompactionStats(streams_out=self._streams, skipped=skipped), problem, in_use)
 
     def _pack_run(self, plan: Plan, pending: deque[Input]) -> int:
-        """Pack consecutive segments, and return the number of entries that were left out because of a conflict."""
+        """Compress a series of consecutive Redis streams of a backlog, `pending`.
+
+        Return the number of entries that had to be skipped. Entries are skipped if the service that owns the backlog
+        changes them meanwhile, or loses its lease on the backlog.
+        """
         in_use = 0
         while pending:
             step = self._next_step(plan.owner, pending)
@@ -152,7 +176,7 @@ class SegmentPacker:
                 remainder = self._run(plan, step)
             except ConflictError:
                 if self._compactor.reader(plan.owner) != plan.reader:
-                    return in_use + sum(each.entries for each in pending)
+                    return in_use + sum(segment.entries for segment in pending)
                 in_use += pending.popleft().entries
                 continue
             for _ in step.inputs:
@@ -162,7 +186,10 @@ class SegmentPacker:
         return in_use
 
     def _next_step(self, owner: str, pending: Sequence[Input]) -> Step:
-        """Take as many of the first entries as fit into Redis' free memory, and keep all cores busy."""
+        """Choose the entries at the start of `pending` that the next commit will compress.
+
+        The amount is enough to keep all cores busy, but is limited by the free memory of Redis.
+        """
         task = self._task
         if self._distribute:
             budget = step_bytes(self._compactor, owner, task.rotate_bytes * task.concurrency * PIECES_PER_CORE, 1)
@@ -172,7 +199,7 @@ class SegmentPacker:
         slices: list[Slice] = []
         rest = None
         for segment in pending:
-            room = budget - sum(each.bytes for each in slices)
+            room = budget - sum(part.bytes for part in slices)
             if segment.bytes <= min(room, task.rotate_bytes):
                 slices.append(Slice(segment, None, segment.last, segment.bytes))
             elif inputs and room < min(segment.bytes, task.rotate_bytes):
@@ -186,7 +213,10 @@ class SegmentPacker:
         return Step(tuple(inputs), list(_pieces(slices, task.rotate_bytes)), rest)
 
     def _head(self, owner: str, segment: Input, size: int) -> tuple[list[Slice], Remainder | None]:
-        """Return slices of about `size` bytes from the start of a segment, and what follows them."""
+        """Divide about the first `size` bytes of a Redis stream into ranges of entries to read.
+
+        Return the ranges, and a description of the rest of the stream, or None if nothing is left.
+        """
         slice_bytes = min(READ_BYTES, size, self._task.rotate_bytes)
         count = _entries_in(segment, slice_bytes)
         slices: list[Slice] = []
@@ -201,21 +231,28 @@ class SegmentPacker:
         return slices, Remainder(after, left.entries, left.bytes) if after and left.entries > 0 and size <= 0 else None
 
     def _merge_small(self, plan: Plan) -> None:
-        """Merge the small packed segments of frequent runs, since each stream costs the service a regular check."""
+        """Merge the small compressed Redis streams that accumulate when compaction runs often.
+
+        Fewer streams mean less work for the service, which checks each stream regularly.
+        """
         for piece in _small_packed(plan, self._task.rotate_bytes):
-            inputs = tuple(each.segment for each in piece)
-            stored = sum(each.stored for each in inputs)
+            inputs = tuple(part.segment for part in piece)
+            stored = sum(segment.stored for segment in inputs)
             if stored <= step_bytes(self._compactor, plan.owner, stored, self._task.concurrency):
                 with suppress(ConflictError):
                     self._run(plan, Step(inputs, [piece]))
 
     def _run(self, whole: Plan, step: Step) -> Input | None:
-        """Stage and commit a step, and return the segment that its `rest` has become."""
+        """Compress one group of a backlog's Redis streams, and replace the originals in one commit.
+
+        The last stream may be compressed only in part. In that case, return the stream that holds its remaining
+        entries.
+        """
         compactor, plan = self._compactor, replace(whole, inputs=step.inputs)
         if self._distribute and len(step.pieces) > 1:
             outputs = self._distribute(plan, step.pieces)
         else:
-            outputs = [each for piece in step.pieces for each in stage_piece(compactor, self._task, plan, piece)]
+            outputs = [out for piece in step.pieces for out in stage_piece(compactor, self._task, plan, piece)]
         if not self._is_worthwhile(plan, step, outputs):
             compactor.abandon(outputs)
             self._leave(plan)
@@ -228,7 +265,7 @@ class SegmentPacker:
         return commit.remainder
 
     def _is_worthwhile(self, plan: Plan, step: Step, outputs: Sequence[Output]) -> bool:
-        after = sum(stream_memory(each.blocks, each.stored) for each in outputs)
+        after = sum(stream_memory(output.blocks, output.stored) for output in outputs)
         if plan.has_blocks or blocks.is_worthwhile(step.memory, after):
             return True
         # The end of a segment can be packed only after its head.
@@ -239,7 +276,10 @@ class SegmentPacker:
         return False
 
     def _shrinks(self, plan: Plan, segment: Input) -> bool:
-        """Return whether packing a whole segment is worthwhile, without writing to Redis."""
+        """Return whether compressing a whole Redis stream would free enough memory to be worthwhile.
+
+        This compresses the entries as a trial, and writes nothing to Redis.
+        """
         rows = _rows(self._compactor, self._task, plan, [Slice(segment, None, segment.last, segment.bytes)])
         contents = blocks.gather(rows, BLOCK_ENTRIES)
         sizes = [len(blocks.encode(blocks.Block(1, times, entries), plan.header_bytes)) for times, entries in contents]
@@ -255,11 +295,15 @@ class SegmentPacker:
 
 
 def _without_blocks(plan: Plan) -> Plan:
-    return replace(plan, inputs=tuple(each for each in plan.inputs if not each.packed))
+    return replace(plan, inputs=tuple(segment for segment in plan.inputs if not segment.packed))
 
 
 def _consecutive(plan: Plan) -> Iterator[list[Input]]:
-    """Divide the inputs into runs of one kind, without a packed or incompressible segment between them."""
+    """Yield groups of adjacent Redis streams from a compaction plan that can be compressed together.
+
+    Backlog streams and deferred streams are grouped separately. A stream that is already compressed, or is
+    incompressible, ends a group and is left out.
+    """
     for kind in KINDS:
         run: list[Input] = []
         for segment in plan.of(kind):
@@ -273,24 +317,27 @@ def _consecutive(plan: Plan) -> Iterator[list[Input]]:
 
 
 def _small_packed(plan: Plan, rotate_bytes: int) -> Iterator[Piece]:
-    """Yield the rows of small packed segments that are long enough to be merged."""
+    """Yield the sequences of consecutive small compressed segments that are long enough to be merged."""
 
     def is_small(segment: Input) -> bool:
         return segment.packed and segment.bytes * MERGED_SEGMENTS <= rotate_bytes
 
     for kind in KINDS:
         for small, row in groupby(plan.of(kind), is_small):
-            slices = [Slice(each, None, None, each.bytes) for each in row if small]
+            slices = [Slice(seg, None, None, seg.bytes) for seg in row if small]
             yield from (piece for piece in _pieces(slices, rotate_bytes) if len(piece) >= MERGED_SEGMENTS)
 
 
 def _pieces(slices: Sequence[Slice], max_bytes: int) -> Iterator[Piece]:
-    """Group slices into pieces, each of which ends once it has `max_bytes`."""
+    """Group ranges of backlog entries so that each group becomes one compressed Redis stream.
+
+    A group is complete once it reaches `max_bytes`.
+    """
     piece: list[Slice] = []
     size = 0
-    for each in slices:
-        piece.append(each)
-        size += each.bytes
+    for part in slices:
+        piece.append(part)
+        size += part.bytes
         if size >= max_bytes:
             yield piece
             piece, size = [], 0
@@ -299,5 +346,5 @@ def _pieces(slices: Sequence[Slice], max_bytes: int) -> Iterator[Piece]:
 
 
 def _entries_in(segment: Input, size: int) -> int:
-    """Return about how many of a segment's entries have `size` bytes, but no more than one read should return."""
+    """Estimate how many of a segment's entries add up to `size` bytes, up to the limit of one read."""
     return max(1, min(READ_BATCH, size * segment.entries // max(1, segment.bytes)))

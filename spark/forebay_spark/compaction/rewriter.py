@@ -1,10 +1,10 @@
-"""Apply changes to a spool in steps that fit into Redis' free memory.
+"""Rewrites a backlog in Redis to apply a compaction's changes, in steps that fit into free memory.
 
-Each step copies the remaining entries of a few segments, or of the head of a large one, and then swaps the copy for the
-original atomically. A run that stops between two steps has lost nothing.
+Each step copies the entries to keep from a few Redis streams, or from the first part of a large one. It then replaces
+the original with the copy atomically. Stopping between two steps loses nothing.
 
-A step conflicts with the service if that sends or drops the step's entries meanwhile. The step is then left out and
-tried again later. That is no failure, however often it happens: those entries are on their way out.
+If the service delivers or drops some of a step's entries meanwhile, the step is skipped and tried again later. This
+never counts as a failure, because those entries are leaving the backlog anyway.
 """
 
 from collections import Counter, deque
@@ -22,60 +22,87 @@ from forebay_spark.compaction.tokens import append_times, parse_headers
 from forebay_spark.errors import AbortedError
 
 MAX_ATTEMPTS = 3
-"""Attempts per owner. A step is aborted if the service drains its input meanwhile."""
+"""Maximum number of attempts to compact one backlog.
+
+An attempt is repeated if, for example, the running service consumes the entries while they are being compacted.
+"""
 READ_BATCH = 5000
 """Entries per Redis read."""
 MIN_STEP_BYTES = 1_000_000
-"""The step on a full Redis, and so the amount of data by which one task may exceed `maxmemory`."""
+"""Minimum bytes of backlog entries to rewrite per commit, even if Redis has no free memory.
+
+The temporary copy can therefore exceed Redis' `maxmemory` by this much per task.
+"""
 MEMORY_FACTOR = 4
-"""Free memory to allow for each byte of a step: the copy, Redis' overhead, and a share for the service."""
+"""Bytes of free Redis memory that a compaction requires for each byte that it copies.
+
+This leaves room for the copy itself, for Redis' overhead, and for the running service.
+"""
 ARTICLE_SERVICE = "outfeed"
-"""The service whose entries are articles. Sorting or deduplicating other services' entries would lose data."""
+"""The only service whose Redis entries refer to articles, and so may be sorted and deduplicated.
+
+Doing that to the entries of any other service would lose data.
+"""
 
 
 class ConflictError(AbortedError):
-    """The service has changed the input of a step."""
+    """The service has changed the segments that a compaction was about to replace."""
 
 
 @dataclass(frozen=True)
 class CompactionTask:
-    """The parameters for compacting the owners at one location."""
+    """The parameters for compacting the backlogs that one service has in Redis."""
 
     location: SpillLocation
     limits: CompactionLimits
     rotate_bytes: int
-    """Target size of each output stream."""
+    """Target size of each output stream, in bytes."""
     task_bytes: int = 64_000_000
-    """Maximum size of the entries that a task holds at once. The worker needs about five times as much memory."""
+    """Maximum bytes of entries that a task holds at once. The worker needs about five times as much memory."""
     concurrency: int = 1
-    """Number of tasks that share Redis' free memory."""
+    """Number of Spark tasks that compact at the same time, among which Redis' free memory is divided."""
     keep_message_ids: bool = False
-    """Whether an Outfeed's blocks keep the message IDs, although its feed log has them."""
+    """Whether to keep the articles' message IDs when compressing an Outfeed's backlog.
+
+    The IDs can be omitted, because the Outfeed can look them up in its log of articles on disk.
+    """
 
     @property
     def has_articles(self) -> bool:
-        """Whether the entries are an Outfeed's, which are sorted, and dropped as duplicates or for a limit."""
+        """Whether the backlogs belong to an Outfeed, so that their entries refer to articles.
+
+        Only such entries are sorted, deduplicated, and dropped for exceeding an age or size limit.
+        """
         return self.location.service == ARTICLE_SERVICE
 
     @property
     def applies_limits(self) -> bool:
-        """Whether entries may be dropped for a limit, so that packed ones have to be examined too."""
+        """Whether an age or size limit applies to these backlogs.
+
+        If so, compaction must also read the entries that are already compressed, because some may have to be dropped.
+        """
         return self.has_articles and bool(self.limits)
 
 
 class Attempt(NamedTuple):
-    """The effect of one pass over an owner, or over some of its segments."""
+    """The result of one attempt to compact a backlog in Redis, or some of the backlog's streams."""
 
     difference: CompactionStats
-    """The changes that were committed: the output counts are negative."""
+    """The change in the compaction statistics that this attempt has caused.
+
+    The output counts (entries, bytes and streams) are usually negative, because the backlog has shrunk.
+    """
     problem: str = ""
-    """The reason why a step has failed."""
+    """Why this attempt could not replace some of the backlog's Redis streams, or empty if it could."""
     in_use: int = 0
-    """Number of entries that were left out because of a conflict with the service."""
+    """Number of entries that were not compacted because the commit conflicted with the running service.
+
+    Streams that needed only merging or sorting are not counted.
+    """
 
 
 def combine(attempts: Iterable[Attempt]) -> Attempt:
-    """Add up the attempts on different segments of one owner."""
+    """Add up the results of compaction passes over different segments of one backlog."""
     total = CompactionStats()
     problem = ""
     in_use = 0
@@ -93,9 +120,10 @@ def compact_with_retries(
     attempt: Callable[[Plan], Attempt],
     select: Callable[[Plan], Plan],
 ) -> CompactionStats:
-    """Repeat `attempt` on the inputs that `select` takes from a new plan, until no step is left out.
+    """Run a compaction pass over one backlog, and retry if it could not replace all of its Redis streams.
 
-    A failure is reported in the statistics.
+    Each try lists the backlog's current streams, filters that list with `select`, and passes it to `attempt`. There are
+    at most `MAX_ATTEMPTS` tries. A failure is reported in the returned statistics.
     """
     stats = CompactionStats()
     problem = ""
@@ -128,19 +156,24 @@ def _split_resend(compactor: Compactor, owner: str, task: CompactionTask) -> Non
 
 
 def inputs_to_examine(compactor: Compactor, limits: CompactionLimits, plan: Plan) -> Plan:
-    """Leave out an Outfeed's packed segments, which an earlier run has examined, unless a limit affects them."""
+    """Return a compaction plan with only the Redis streams whose entries must be examined.
+
+    Compressed streams are left out, because an earlier run has examined them. They are included only if they have
+    expired entries, or if the backlog exceeds its size limit.
+    """
     inputs: list[Input] = []
     for kind in KINDS:
         segments = plan.of(kind)
-        is_too_large = limits.max_bytes is not None and sum(each.bytes for each in segments) > limits.max_bytes
-        inputs += [
-            each for each in segments if is_too_large or not each.packed or _has_expired(compactor, each, limits)
-        ]
+        is_too_large = limits.max_bytes is not None and sum(seg.bytes for seg in segments) > limits.max_bytes
+        inputs += [seg for seg in segments if is_too_large or not seg.packed or _has_expired(compactor, seg, limits)]
     return replace(plan, inputs=tuple(inputs))
 
 
 def _has_expired(compactor: Compactor, segment: Input, limits: CompactionLimits) -> bool:
-    """Return whether the first block of a packed segment, which is sorted by arrival time, has an expired article."""
+    """Return whether a compressed Redis stream of a backlog has an article that is over the age limit.
+
+    Only the first compressed block is read, because the stream is sorted by arrival time.
+    """
     if limits.oldest is None:
         return False
     first = next(compactor.entries(segment, 1), Batch([], []))
@@ -148,7 +181,10 @@ def _has_expired(compactor: Compactor, segment: Input, limits: CompactionLimits)
 
 
 def step_bytes(compactor: Compactor, owner: str, maximum: int, concurrency: int) -> int:
-    """Return the size of the entries that one of `concurrency` tasks may copy in its next step."""
+    """Return how many bytes of entries a task may copy in Redis for its next commit, up to `maximum`.
+
+    The amount depends on the free memory of Redis, which `concurrency` tasks share.
+    """
     free = compactor.free_memory(owner)
     if free is None:
         return maximum
@@ -167,18 +203,21 @@ def read_entries(compactor: Compactor, segment: Input, count: int) -> Batch:
 
 
 def shortage(compactor: Compactor, owner: str, segment: Input, found: int) -> AbortedError:
-    """Return the exception for a segment that has fewer entries than planned."""
+    """Return the exception to raise when a Redis stream holds fewer entries than its metadata says."""
     error = AbortedError if compactor.is_current(owner, segment) else ConflictError
     return error(f"segment {segment.segment} holds {found} entries, but its metadata counts {segment.entries}")
 
 
 def refusal(commit: Commit) -> AbortedError:
-    """Return the exception for a commit that was not done."""
+    """Return the exception to raise for an aborted compaction commit.
+
+    It is a `ConflictError` if the commit conflicted with the running service.
+    """
     return ConflictError(commit.reason) if commit.conflict else AbortedError(commit.reason)
 
 
 def concatenate(batches: Sequence[Batch]) -> Batch:
-    """Join batches."""
+    """Join batches of Redis stream entries into one batch, in order."""
     joined = Batch([], [])
     for batch in batches:
         joined.ids.extend(batch.ids)
@@ -187,14 +226,18 @@ def concatenate(batches: Sequence[Batch]) -> Batch:
 
 
 def _can_join(segments: Sequence[Input], following: Input, limit: int) -> bool:
-    """Return whether a step can take another segment. A packed one is a step of its own."""
+    """Return whether one commit can also include the following segment. A compressed segment needs its own commit."""
     if following.packed or following.follows_packed:
         return False
-    return sum(each.bytes for each in segments) + following.bytes <= limit
+    return sum(segment.bytes for segment in segments) + following.bytes <= limit
 
 
 class SegmentRewriter:
-    """Rewrites the inputs of a plan, which must be segments of one kind. Only packed ones may be left out."""
+    """Applies a compaction's changes to a backlog's Redis streams, replacing a few streams per commit.
+
+    The plan's streams must be either all backlog streams or all deferred streams. They must also be adjacent, apart
+    from compressed streams between them.
+    """
 
     def __init__(
         self,
@@ -204,7 +247,11 @@ class SegmentRewriter:
         changes: Changes,
         cached: Mapping[Input, Batch] | None = None,
     ) -> None:
-        """`changes` counts positions from the plan's first entry. `cached` has segments that were already read."""
+        """Create the rewriter.
+
+        Each position in `changes` is an entry's index, counted from the first entry of `plan`. `cached` has the entries
+        of the Redis streams that were already read.
+        """
         self._compactor = compactor
         self._task = task
         self._plan = plan
@@ -213,7 +260,10 @@ class SegmentRewriter:
         self._difference = CompactionStats()
 
     def rewrite(self) -> Attempt:
-        """Run all steps. One that conflicts with the service is left out; an error of Redis ends the attempt."""
+        """Rewrite all Redis streams of the compaction plan, and return the result of this attempt.
+
+        A stream that the service changes meanwhile is skipped. A Redis error ends the attempt early.
+        """
         pending = deque(self._plan.inputs)
         position = 0
         problem = ""
@@ -224,7 +274,7 @@ class SegmentRewriter:
                 segments = [pending.popleft()]
                 while pending and _can_join(segments, pending[0], limit):
                     segments.append(pending.popleft())
-                count = sum(each.entries for each in segments)
+                count = sum(segment.entries for segment in segments)
                 try:
                     if segments[0].bytes > limit and not segments[0].packed:
                         self._replace_in_parts(segments[0], position)
@@ -250,16 +300,22 @@ class SegmentRewriter:
         return batch
 
     def _replace(self, segments: Sequence[Input], position: int) -> None:
-        """Replace whole segments, if that drops or reorders entries or saves a stream."""
-        read = (self._cached.get(each) or self._read(each, each.entries) for each in segments)
+        """Apply the compaction's changes to some whole Redis streams, and replace them in one commit.
+
+        Nothing is written if the entries would stay the same and the number of streams would not shrink.
+        """
+        read = (self._cached.get(seg) or self._read(seg, seg.entries) for seg in segments)
         batch = concatenate(list(read))
         result = self._apply(batch, position)
-        needed_streams = max(1, -(-sum(each.bytes for each in segments) // self._task.rotate_bytes))
+        needed_streams = max(1, -(-sum(seg.bytes for seg in segments) // self._task.rotate_bytes))
         if result.changed or len(segments) > needed_streams:
             self._commit(segments, batch, result, None)
 
     def _replace_in_parts(self, segment: Input, position: int) -> None:
-        """Replace the head of a segment repeatedly, until no change is left in its remainder."""
+        """Compact a large Redis stream piece by piece from its start, with one commit per piece.
+
+        Stop as soon as the rest of the stream needs no change.
+        """
         while len(changes_in(self._changes, position, segment.entries)):
             count = min(segment.entries, max(1, segment.entries * self._step_bytes() // max(1, segment.bytes)))
             head = self._read(segment, count)
@@ -276,7 +332,11 @@ class SegmentRewriter:
     def _commit(
         self, segments: Sequence[Input], old: Batch, result: CompactionResult, rest: Remainder | None
     ) -> Input | None:
-        """Swap `old` for `result`, and return the segment that `rest` has become."""
+        """Replace the backlog entries `old` with their compacted form, `result`, in one Redis commit.
+
+        `rest` describes any entries at the end of the last stream that are left for later. Return the stream that now
+        holds them, or None.
+        """
         plan = replace(self._plan, inputs=tuple(segments))
         outputs, dropped = self._stage(plan, result)
         commit = self._compactor.commit(plan, outputs, dropped, rest)
@@ -292,7 +352,11 @@ class SegmentRewriter:
         return commit.remainder
 
     def _stage(self, plan: Plan, result: CompactionResult) -> tuple[list[Output], list[Output]]:
-        """Write the kept entries and those to release. A full Redis must accept them, or it could never shrink."""
+        """Write a compaction's result to temporary Redis streams, ready to be committed.
+
+        Return the streams of kept entries, and the streams of dropped entries whose articles the Outfeed must release.
+        The writes are forced even if Redis is full, since a full Redis could otherwise never be compacted.
+        """
         kind, rows = plan.inputs[0].kind, zip(result.appended.tolist(), result.entries, strict=True)
         outputs = self._compactor.stage(plan, kind, rows, self._task.rotate_bytes, force=True)
         dropped: list[Output] = []

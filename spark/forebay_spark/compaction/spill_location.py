@@ -12,7 +12,10 @@ from forebay_spark.errors import OptionError
 
 @dataclass(frozen=True)
 class SpillLocation:
-    """A Redis URL and the service that owns the entries. Picklable, so that each executor opens its own connection."""
+    """Identifies a Redis server, and the Forebay service whose backlogs are spilled there.
+
+    It is picklable, so that each executor can open its own connection.
+    """
 
     service: str
     """The kind of service, such as `outfeed`."""

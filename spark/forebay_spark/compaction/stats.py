@@ -9,10 +9,10 @@ from forebay.spill.compaction import Plan
 from forebay_spark.runtime.result import JobResult, StatValue
 
 MAX_REPORTED_FAILURES = 100
-"""Further failures are only counted."""
+"""Maximum number of failures whose messages are reported. Further ones are only counted."""
 MAX_NAMED_BACKLOGS = 10
 MAX_NAME_BYTES = 100
-"""Maximum size of a name in JSON."""
+"""Maximum size in bytes of a backlog's name in JSON."""
 MAX_NAMED_SKIPS = 5
 
 # The reasons for which entries are skipped.
@@ -27,27 +27,30 @@ class CompactionStats:
     """Statistics of part of a compaction. Instances can be added together."""
 
     owners: int = 0
-    """Owners that were compacted or needed no compaction."""
+    """Number of backlogs that were compacted or needed no compaction."""
     entries_in: int = 0
     bytes_in: int = 0
     entries_out: int = 0
     bytes_out: int = 0
     corrupt: int = 0
-    """Entries that are not valid tokens. They are kept."""
+    """Number of backlog entries that could not be parsed as a reference to an article. Compaction keeps them."""
     dropped: Counter[str] = field(default_factory=Counter)
-    """Dropped entries by reason."""
+    """Number of backlog entries that compaction has removed, by reason (such as "duplicate")."""
     failed: int = 0
-    """Owners that could not be compacted completely."""
+    """Number of backlogs that could not be compacted completely."""
     failures: tuple[str, ...] = ()
-    """Error messages of the first failed owners."""
+    """Error messages for the backlogs that could not be compacted, up to `MAX_REPORTED_FAILURES` of them."""
     streams_in: int = 0
     streams_out: int = 0
     skipped: Counter[str] = field(default_factory=Counter)
-    """Entries that were not examined, by reason."""
+    """Number of entries that compaction has skipped or left uncompressed, by reason."""
     denied: Counter[str] = field(default_factory=Counter)
-    """Rows of the subscriptions that the Redis user may not pack, by name."""
+    """The durable subscriptions that were skipped because the job's Redis user lacks permissions.
+
+    Each name maps to the number of rows that the subscription has in Redis.
+    """
     memory_before: Counter[str] = field(default_factory=Counter)
-    """Approximate bytes in Redis, by the name of the backlog."""
+    """Approximate bytes of Redis memory before the compaction, by the name of the backlog."""
     memory_after: Counter[str] = field(default_factory=Counter)
 
     def __add__(self, other: "CompactionStats") -> "CompactionStats":
@@ -90,14 +93,20 @@ class CompactionStats:
 
 
 def plan_stats(plan: Plan) -> CompactionStats:
-    """Return the statistics of a plan whose inputs stay as they are."""
+    """Return the starting statistics for compacting the Redis streams in `plan`.
+
+    The output counts equal the input counts, because nothing has changed yet.
+    """
     entries, size = sum(part.entries for part in plan.inputs), sum(part.bytes for part in plan.inputs)
     streams = len(plan.inputs)
     return CompactionStats(0, entries, size, entries, size, streams_in=streams, streams_out=streams)
 
 
 def skipped_entries(plan: Plan, in_use: int) -> Counter[str]:
-    """Return the entries that were left out, by reason. The service has sent or dropped some of the `in_use` ones."""
+    """Return the numbers of entries that a compaction skipped, by reason.
+
+    `in_use` counts those skipped because the service sent or dropped some of them meanwhile.
+    """
     return +Counter({BEING_SENT: plan.resending + in_use, "dead-letter": plan.dead_letters})
 
 
@@ -113,7 +122,10 @@ def stored_bytes_values(before: Counter[str], after: Counter[str]) -> dict[str, 
 
 
 def backlog_name(label: str, owner: str) -> str:
-    """Return the name under which a backlog is reported, shortened so that the result fits into its size limit."""
+    """Return the name that the job's result shows for a backlog: `label`, or else `owner`.
+
+    A name longer than `MAX_NAME_BYTES` is cut off, and gets a checksum as a suffix.
+    """
     name = label or owner
     if len(json.dumps(name)) <= MAX_NAME_BYTES:
         return name
@@ -124,5 +136,5 @@ def backlog_name(label: str, owner: str) -> str:
 
 
 def failure_stats(owner: str, problem: object) -> CompactionStats:
-    """Return the statistics of an owner that failed."""
+    """Return the statistics of a backlog whose compaction failed."""
     return CompactionStats(failed=1, failures=(f"{owner}: {problem}",))

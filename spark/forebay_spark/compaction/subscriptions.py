@@ -1,7 +1,12 @@
-"""Pack the durable subscriptions of a ConduitNode, one block at a time.
+"""Compresses the messages that a ConduitNode's durable subscriptions keep in Redis.
 
-Batches stay as they are if the node is stopped or cannot read blocks, if the Redis user lacks the rights, if the node
-deletes one of the block's batches meanwhile, or if the block would free too little.
+Several message batches are combined into one compressed block, one block at a time. Batches stay uncompressed in these
+cases:
+
+- The node is stopped, or cannot read compressed blocks.
+- The Redis user lacks the necessary permissions.
+- The node deletes one of the batches while their block is being written.
+- Compressing them would free too little memory.
 """
 
 from collections import Counter
@@ -29,20 +34,32 @@ from forebay_spark.compaction.stats import (
 
 SUBSCRIPTION_SERVICE = "conduitnode"
 BLOCK_BYTES = 256 << 10
-"""Payload bytes at which a block ends. A node holds a few blocks in memory for each consumer."""
+"""Target size of one compressed block of messages, in bytes of payload before compression.
+
+A ConduitNode keeps a few blocks in memory for each consumer.
+"""
 CONCLUSIVE_BYTES = 4096
-"""Batches with less may still shrink together with later ones."""
+"""Minimum payload bytes at which poorly compressing message batches are marked as incompressible.
+
+A smaller amount is not marked, because it may still compress well together with later batches.
+"""
 
 
 class Subscription(NamedTuple):
-    """The place of a subscription. One that a node has adopted stays under the UID of its predecessor."""
+    """Identifies a durable subscription in Redis, by a ConduitNode's UID and the name in its Redis keys.
+
+    If a node has taken over the subscription from an earlier node, the UID is still that of the earlier node.
+    """
 
     uid: str
     owner: str
 
 
 def find_subscriptions(location: SpillLocation) -> dict[Subscription, int]:
-    """Return the subscriptions that are not empty, with their numbers of rows. Raises `SpillError`."""
+    """Return a ConduitNode's nonempty durable subscriptions in Redis, each with its number of rows.
+
+    Raises `SpillError`.
+    """
     if location.service != SUBSCRIPTION_SERVICE:
         return {}
     found = {}
@@ -59,19 +76,25 @@ def _rows(table: TableCompactor) -> int:
     try:
         return table.summary().rows
     except SpillAnswerError:
-        # It must not stop the others. Its own task reports the damage.
+        # A damaged subscription must not stop the others. Its own task reports the damage.
         return 1
 
 
 def pack_subscriptions(location: SpillLocation, subscriptions: Iterable[Subscription]) -> Iterator[CompactionStats]:
-    """Pack each subscription and yield its statistics. If one fails, the rest continue."""
+    """Compress the stored messages of each durable subscription, and yield its statistics.
+
+    If one subscription fails, the rest continue.
+    """
     with location.connect() as compactor, collection_paused():
         for uid, owner in subscriptions:
             yield SubscriptionPacker(compactor.with_uid(uid), owner).run()
 
 
 class SubscriptionPacker:
-    """Packs one subscription. Its statistics count samples as entries."""
+    """Compresses the messages that one durable subscription has stored in Redis.
+
+    In the resulting statistics, the `entries` figures are numbers of messages.
+    """
 
     def __init__(self, compactor: Compactor, owner: str) -> None:
         self._compactor = compactor
@@ -83,7 +106,7 @@ class SubscriptionPacker:
         self._skipped = Counter[str]()
 
     def run(self) -> CompactionStats:
-        """Return the statistics, including any failure."""
+        """Compress the subscription's messages in Redis, and return the statistics, including any failure."""
         name = backlog_name("", self._owner)
         outcome = CompactionStats(owners=1)
         try:
@@ -120,7 +143,10 @@ class SubscriptionPacker:
             self._skipped[reason] += samples
 
     def _replace(self, batches: Sequence[BatchKey]) -> str:
-        """Swap batches for a block, or return the reason for skipping them."""
+        """Replace some of a subscription's message batches in Redis with one compressed block.
+
+        Return "" on success, or else the reason why the batches were left as they are.
+        """
         if not self._reader:
             return NOT_PACKED
         values = self._table.values(batches)
@@ -140,7 +166,10 @@ class SubscriptionPacker:
 
 
 def _groups(rows: Iterable[BatchKey], after: int) -> Iterator[list[BatchKey]]:
-    """Divide the batches that follow a position, and are not packed, into the contents of blocks."""
+    """Divide a subscription's uncompressed message batches into groups, each of which will become one block.
+
+    Batches that end at or before the position `after` are left out.
+    """
     group: list[BatchKey] = []
     nbytes = 0
     for row in rows:

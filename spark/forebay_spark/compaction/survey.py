@@ -1,7 +1,7 @@
-"""Find out cheaply whether an Outfeed's backlog needs anything but packing, which it rarely does.
+"""Checks cheaply whether an Outfeed's Redis backlog needs sorting, deduplication or trimming.
 
-Sorting and removing duplicates need all entries in one task's memory, or a shuffle. The survey reads them once, and
-keeps only a digest of each message ID.
+Most backlogs only need compression. Sorting and removing duplicates need all entries in one task's memory, or a Spark
+shuffle. This check instead reads the entries once, and keeps only a digest of each message ID.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -26,15 +26,22 @@ from forebay_spark.compaction.tokens import clamp_to_int64, identity, parse_head
 
 
 class Summary(NamedTuple):
-    """Consecutive entries that are valid and sorted, and none of which is too old."""
+    """Summarizes a range of Redis backlog entries that are all valid, sorted and within the age limit.
+
+    It has the range's first and last entry, and a hash of each entry's message ID. Comparing the summaries of several
+    ranges shows whether the whole backlog is sorted and free of duplicates.
+    """
 
     ends: list[bytes]
-    """The first and the last, if there are any."""
+    """The first and the last backlog entry that were checked, or an empty list if there were none."""
     digests: bytes
 
 
 Summarize = Callable[[Sequence[Input]], Iterable[Summary | None]]
-"""Divides segments into consecutive runs, and yields the result of `summarize` for each."""
+"""A function that checks a backlog's Redis streams in groups of adjacent streams, and yields each group's `Summary`.
+
+It yields None instead for a group that has a corrupt, out-of-order or expired entry, and so must be rewritten.
+"""
 
 
 def examine_articles(
@@ -44,9 +51,10 @@ def examine_articles(
     rewrite: Callable[[Plan], Attempt],
     distribute: Summarize | None = None,
 ) -> CompactionStats | None:
-    """Run `rewrite` on the segments that need it, and return the statistics; None if the entries are no articles.
+    """Call `rewrite` on those Redis streams of a backlog that need sorting, deduplication or trimming.
 
-    `distribute` reads the segments in other tasks.
+    Return the statistics. Only an Outfeed's backlogs are treated this way, so return None for any other service. If
+    `distribute` is given, it is used to spread the check of the streams over Spark tasks.
     """
 
     def attempt(plan: Plan) -> Attempt:
@@ -56,7 +64,7 @@ def examine_articles(
             for kind in KINDS
             if not plan.reader or needs_rewriting(compactor, plan.of(kind), task.limits, distribute)
         ]
-        return rewrite(replace(plan, inputs=tuple(each for each in plan.inputs if each.kind in kinds)))
+        return rewrite(replace(plan, inputs=tuple(seg for seg in plan.inputs if seg.kind in kinds)))
 
     if not task.has_articles:
         return None
@@ -66,10 +74,14 @@ def examine_articles(
 def needs_rewriting(
     compactor: Compactor, segments: Sequence[Input], limits: CompactionLimits, distribute: Summarize | None = None
 ) -> bool:
-    """Return whether segments of one kind exceed a limit, or have entries that are corrupt, unsorted or duplicates."""
-    if any(each.packed for each in segments):  # They are examined only for a limit.
+    """Return whether a backlog's Redis streams must be sorted, deduplicated or trimmed.
+
+    That is the case if they exceed the age or size limit, or have entries that are corrupt, out of order or duplicates.
+    Otherwise it is enough to compress them.
+    """
+    if any(segment.packed for segment in segments):  # They are examined only for a limit.
         return True
-    if limits.max_bytes is not None and sum(each.bytes for each in segments) > limits.max_bytes:
+    if limits.max_bytes is not None and sum(segment.bytes for segment in segments) > limits.max_bytes:
         return True
     digests = bytearray()
     previous: list[bytes] = []
@@ -84,7 +96,10 @@ def needs_rewriting(
 
 
 def summarize(compactor: Compactor, segments: Sequence[Input], limits: CompactionLimits) -> Summary | None:
-    """Read consecutive segments. Return None as soon as they show that they need rewriting."""
+    """Check the entries of consecutive Redis streams, and return a `Summary` of them.
+
+    Return None as soon as an entry is corrupt, out of order or too old, which means that the streams must be rewritten.
+    """
     digests = bytearray()
     ends: list[bytes] = []
     for segment in segments:
@@ -97,7 +112,7 @@ def summarize(compactor: Compactor, segments: Sequence[Input], limits: Compactio
 
 
 def _is_sorted_from(entries: Sequence[bytes], oldest: int) -> bool:
-    """Return whether tokens are in the order of arrival and sequence number, and none has arrived before `oldest`."""
+    """Return whether entries are sorted by arrival time and sequence number, and none arrived before `oldest`."""
     headers = parse_headers(entries)
     arrival, seq = clamp_to_int64(headers["arrival"]), clamp_to_int64(headers["seq"])
     return bool(arrival[0] >= oldest and np.array_equal(np.lexsort((seq, arrival)), np.arange(len(entries))))

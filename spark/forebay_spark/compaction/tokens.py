@@ -1,7 +1,10 @@
-"""Vectorized parsing of spill stream entries (outfeed tokens) and their IDs.
+"""Parses the entries of an Outfeed's Redis backlog, and their stream IDs, with NumPy.
 
-A token is a big-endian header (sequence number, arrival time, size, tries) followed by the article's message ID.
-A packed token may have zeros in place of the ID, which the Outfeed restores from its feed log.
+Each entry, also called a token, refers to a stored article. It consists of a big-endian header and the article's
+message ID. The header has the sequence number, arrival time, size and number of delivery attempts.
+
+An entry that was compressed may have zeros in place of the message ID. The Outfeed then restores the ID from its feed
+log.
 """
 
 from collections.abc import Sequence
@@ -14,7 +17,7 @@ HEADER = np.dtype([("seq", ">u8"), ("arrival", ">u8"), ("size", ">u4"), ("tries"
 OMITTED = b"\0"
 SEQ = slice(0, 8)
 TRIES = slice(20, 22)
-"""Position of the try count in a token."""
+"""The bytes of an Outfeed's backlog entry that hold the article's number of delivery attempts."""
 MAX_INT64 = np.uint64(2**63 - 1)
 
 
@@ -37,19 +40,25 @@ def message_id(entry: bytes) -> bytes:
 
 
 def identity(entry: bytes) -> bytes:
-    """Return what an entry's duplicates have in common: its message ID or, without one, its sequence number."""
+    """Return the key by which duplicate backlog entries are recognized.
+
+    It is the article's message ID or, if the entry omits that, the article's sequence number.
+    """
     name = entry[HEADER.itemsize :]
     return OMITTED + entry[SEQ] if name.startswith(OMITTED) else name
 
 
 def without_message_ids(entries: Sequence[bytes]) -> list[bytes]:
-    """Return tokens with zeros in place of their message IDs. Other entries stay as they are."""
+    """Return an Outfeed's backlog entries with each article's message ID overwritten by zeros.
+
+    An entry that contains no message ID is returned unchanged.
+    """
     size = HEADER.itemsize
     return [entry[:size].ljust(len(entry), OMITTED) if entry.startswith(b"<", size) else entry for entry in entries]
 
 
 def with_tries(entry: bytes, tries: int) -> bytes:
-    """Return a copy of a token with a different try count."""
+    """Return a copy of an article reference with a different count of delivery attempts."""
     return entry[: TRIES.start] + tries.to_bytes(2, "big") + entry[TRIES.stop :]
 
 

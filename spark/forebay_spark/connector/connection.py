@@ -1,4 +1,7 @@
-"""Runs the asynchronous Store client for Spark's blocking code, and retries calls while the Store fails over."""
+"""Wraps the asynchronous Store client so that Spark's blocking code can call it.
+
+Calls are retried while the Store fails over.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -25,30 +28,36 @@ Call = Callable[[Store], Awaitable[T]]
 
 DEFAULT_RETRY_SECONDS = 120.0
 FIRST_CONTACT_SECONDS = 5.0
-"""Retry timeout at the start. A wrong address or certificate looks like an outage, and should not take minutes."""
+"""Seconds for which the first call to a Store is retried.
+
+A wrong address or certificate looks like an outage, so a long timeout would delay that error by minutes.
+"""
 RETRY_DELAY_SECONDS = 0.5
 
 
 @dataclass(frozen=True)
 class StoreEndpoint:
-    """How to reach a Store."""
+    """The address, TLS directory and retry timeout with which to reach a Store."""
 
     address: str
     tls: Path | None = None
     retry_seconds: float = DEFAULT_RETRY_SECONDS
-    """Time for which the Store may be unavailable before a call fails."""
+    """Seconds for which the Store may be unavailable before a call fails."""
 
     def __post_init__(self) -> None:
         if is_url(self.address):  # The address is printed and passed around, so it must not have a login.
             parse_target(self.address)
 
     def options(self) -> dict[str, str]:
-        """Return the data source options that name this Store."""
+        """Return the data source options `store` and `tls` with which to connect to this Store."""
         return {"store": self.address, **({"tls": str(self.tls)} if self.tls else {})}
 
 
 class StoreConnection:
-    """A Store client on a thread of its own. The constructor raises `AddressError` or `CertificateError`."""
+    """A blocking client for a Store, which runs the asyncio client on a background thread.
+
+    The constructor raises `AddressError` or `CertificateError`.
+    """
 
     def __init__(self, endpoint: StoreEndpoint) -> None:
         self.endpoint = endpoint
@@ -68,13 +77,13 @@ class StoreConnection:
         self.close()
 
     def check(self) -> None:
-        """Raise `ServiceError` within seconds unless the Store answers."""
+        """Test the connection to the Store. Raises `ServiceError` if it does not answer within a few seconds."""
         seconds = min(self.endpoint.retry_seconds, FIRST_CONTACT_SECONDS)
         with suppress(PermissionDeniedError):  # that is an answer, and the caller may not need GetStore
             self.start(Store.status, seconds).result()
 
     def positions(self, queue: str, token: int | None = None, *, observe: bool = False) -> pb.GetPositionsResponse:
-        """Return the positions of a queue; see `Store.positions`."""
+        """Return the first and next position of each priority level of a queue; see `Store.positions`."""
         return self.call(lambda store: store.positions(queue, token, observe=observe))
 
     def call(self, call: Call[T]) -> T:
@@ -82,7 +91,7 @@ class StoreConnection:
         return self.start(call).result()
 
     def start(self, call: Call[T], retry_seconds: float | None = None) -> Future[T]:
-        """Begin a call that is safe to repeat."""
+        """Start a call that is safe to repeat, and return its future. It is retried during temporary outages."""
         seconds = self.endpoint.retry_seconds if retry_seconds is None else retry_seconds
         return asyncio.run_coroutine_threadsafe(self._retry(call, seconds), self._loop)
 

@@ -1,11 +1,13 @@
-"""Follows a queue from batch to batch, for streaming queries and for the archive job.
+"""Tracks a reader's place in a queue from batch to batch, for streaming queries and the archive job.
 
-- The caller commits a batch only after it has stored the result. Committing it again after a crash removes nothing.
-- Messages that expired unread are counted. Any other missing message is a loss.
-- A queue that was restored or created again uses its positions for other messages. The last batch is then stale, and
-  is not committed, because that would remove unread messages. If losses are accepted, reading starts over at the head.
-- To a Store, a restore from a volume snapshot looks like a crash. The cursor therefore also checks that the last
-  messages that it has read still have the same times of receipt.
+- Committing a batch removes its messages from the queue. The caller does so only after it has stored its result.
+  Committing the same batch again after a crash has no effect.
+- Messages that expired before they were read are only counted. Any other missing message is data loss.
+- A queue that was restored or recreated reuses its positions for different messages. The last batch is then not
+  committed, because that would remove unread messages. If the user accepts data loss, reading starts again at the
+  oldest message.
+- A Store cannot tell whether it was restored from a volume snapshot or has only crashed. To detect such a restore, the
+  cursor checks that the last messages it read still have the same receive times.
 """
 
 from collections.abc import Sequence
@@ -27,11 +29,14 @@ REPLACED = "QUEUE_REPLACED"
 
 
 class QueueCursor:
-    """A reader's progress in one queue. Methods raise `ServiceError` and `DataLossError`.
+    """Tracks how far a reader has read one queue. Methods raise `ServiceError` and `DataLossError`.
 
-    The constructor claims and reserves nothing. It checks that `last`, the latest batch of an earlier run, still
-    describes the queue, and the Store checks that again in every later call. A `read_only` cursor is used without
-    `claim` and `commit`.
+    `last` is the latest batch of an earlier run. The constructor checks that the queue has not been restored or
+    recreated since that batch, and the Store repeats this check in every later call. The constructor changes nothing in
+    the Store.
+
+    Call `claim` to get the exclusive right to remove messages, and `commit` to remove them. With `read_only`, call
+    neither.
     """
 
     def __init__(
@@ -44,7 +49,11 @@ class QueueCursor:
         read_only: bool = False,
         skips_gaps: bool = False,
     ) -> None:
-        """With `skips_gaps`, `fail_on_loss` applies only to a queue that was replaced."""
+        """Create a cursor that continues reading `queue` after the batch `last`.
+
+        With `fail_on_loss`, lost messages cause an error. `skips_gaps` relaxes that: only a restored or recreated queue
+        is then an error.
+        """
         self._fail_on_gap = fail_on_loss and not skips_gaps
         self._connection = connection
         self._fail_on_loss = fail_on_loss
@@ -54,27 +63,37 @@ class QueueCursor:
         self._committed: list[int] = []
         self._reached: Sequence[int] = ()
         self._replaced = False
-        """The queue was replaced while this cursor was following it, and `resume` has not yet started over."""
+        """Whether the queue was restored or recreated while this cursor was reading it.
+
+        `resume` clears this flag when it restarts reading at the oldest message.
+        """
         self._has_diverged = False
-        """Whether a position of the stale batch has another message now."""
+        """Whether a position of the last batch read now holds a different message, as happens after a restore."""
         self.queue = queue
         self.stale: QueueRanges | None = None
-        """The batch of an earlier run that no longer describes the queue, if losses are accepted.
+        """The last batch of an earlier run, if the queue has since been restored or recreated.
 
-        The caller must remove it from its own record before it calls `positions`.
+        It is set only if the user accepts data loss. The caller must remove this batch from its own checkpoint before
+        it calls `positions`.
         """
         positions = connection.call(lambda store: store.positions(queue, period=last.period if last else 0))
         self.claimed_by = positions.claimed_by
-        """Owner of the claim when the cursor was created."""
+        """The name of the reader that had claimed (reserved) the queue when this cursor was created, if any."""
         self.incarnation = positions.incarnation
-        """The last incarnation that the queue is known to have had; empty if the Store predates incarnations."""
+        """The queue's last known incarnation ID, which changes when it is restored or recreated.
+
+        Empty if the Store is too old to report one.
+        """
         if last and self._is_stale(last, positions, verify=True):
             self.stale = last
         elif last and (last.incarnation or not read_only):  # an older Store has not recorded an observation
             self.incarnation, self._reached = self.incarnation or last.incarnation, last.ends
 
     def claim(self, owner: str) -> None:
-        """Claim the queue, which fences an earlier run of the same owner."""
+        """Acquire the exclusive right to remove the queue's messages, under the name `owner`.
+
+        An earlier reader with the same name loses that right, even if it is still running.
+        """
         self._owner, self._token = owner, self._connection.call(lambda store: store.claim(self.queue, owner))
         if self.stale and self.incarnation and self.stale.incarnation == self.incarnation:
             # The Store cannot know that it runs on a snapshot. These positions prove it, and end the incarnation.
@@ -84,17 +103,24 @@ class QueueCursor:
             self.incarnation = self._connection.positions(self.queue).incarnation
 
     def release(self) -> None:
-        """End the claim, if this cursor has taken it."""
+        """Release the claim on the queue, if this cursor has taken it."""
         if self._token is not None:
             self._connection.call(lambda store: store.release(self.queue))
             self._token = None
 
     def request_positions(self) -> Future[pb.GetPositionsResponse]:
-        """Begin the call of `positions`, so that those of several queues overlap. Pass the result to it."""
+        """Start asking the Store for the queue's first and next message positions, without waiting.
+
+        Pass the returned future to `positions`. This lets the requests for several queues run concurrently.
+        """
         return self._reserve(self._reached)
 
     def positions(self, request: Future[pb.GetPositionsResponse] | None = None) -> pb.GetPositionsResponse:
-        """Return and reserve the queue's positions. It fails if the claim was lost."""
+        """Return the first and the next message position of each priority level of the queue.
+
+        The Store also reserves the positions, so that it does not reuse them for other messages after a failover. This
+        fails if the cursor has lost its exclusive right to remove the queue's messages.
+        """
         request = request or self.request_positions()
         try:
             positions = request.result()
@@ -131,7 +157,11 @@ class QueueCursor:
         return removed
 
     def resume(self, last: QueueRanges | None, positions: pb.GetPositionsResponse) -> QueueRanges:
-        """Return the batch that the next one follows: `last`, unless reading starts over at the head."""
+        """Return the batch after which reading of the queue continues, which is normally `last`.
+
+        If there is no last batch, or the queue was restored or recreated, return an empty batch at the head of the
+        queue.
+        """
         stale, self.stale = self.stale, None
         replaced, self._replaced = self._replaced, False
         # A restore cannot escape the running owner of a claim, since nobody else reserves positions.
@@ -145,7 +175,10 @@ class QueueCursor:
         return last
 
     def with_last_times(self, previous: QueueRanges, batch: QueueRanges) -> QueueRanges:
-        """Add the times by which a later run verifies that the queue still has the history of a batch."""
+        """Return `batch` with the receive time of the last message of each priority level filled in.
+
+        A later run compares these times with the queue, to detect that the Store was restored from a snapshot.
+        """
         known = dict(zip(previous.ends, previous.last_times, strict=False))
         times = (self._time_before(level.stop) if level else known.get(level.stop, 0) for level in batch.levels)
         return replace(batch, last_times=tuple(times))
@@ -153,9 +186,10 @@ class QueueCursor:
     def count_missing(
         self, previous: QueueRanges, batch: QueueRanges, positions: pb.GetPositionsResponse, rows: int
     ) -> Missing:
-        """Return what is missing between `previous` and the end of `batch`, from which the tasks have read `rows`.
+        """Count the messages that expired or were lost between the end of `previous` and the end of `batch`.
 
-        `positions` is what the batch was planned from. Call it before the batch is committed.
+        `rows` is the number of messages that were actually read in `batch`. `positions` is the Store's response from
+        which `batch` was planned. Call this before committing the batch.
         """
         skipped = missing_between(previous, [level.start for level in batch.levels], positions)
         absent = max(batch.rows - rows, 0)
@@ -186,9 +220,10 @@ class QueueCursor:
         )
 
     def _is_stale(self, last: QueueRanges, positions: pb.GetPositionsResponse, *, verify: bool) -> bool:
-        """Return whether a batch no longer describes the queue, which is reported as a loss.
+        """Return whether the queue was restored or recreated since the batch `last`, and report it as a loss.
 
-        Other readers can hide a restore from the positions, so `verify` also compares the batch's last messages.
+        The queue's positions do not always reveal a restore, because other readers can advance them afterwards. With
+        `verify`, this also checks that the batch's last messages still have the same receive times.
         """
         if last.continues_in(positions, read_only=self._read_only):
             recorded = zip(last.ends, last.last_times if verify else (), strict=False)
@@ -207,5 +242,5 @@ class QueueCursor:
 
 
 def ends_of(positions: pb.GetPositionsResponse) -> Sequence[int]:
-    """Return the end of each priority level."""
+    """Return the next position of each priority level, which is one past its last message."""
     return [level.next for level in positions.levels]

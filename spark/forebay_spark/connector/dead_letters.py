@@ -1,4 +1,4 @@
-"""Converts the `deaths` of messages to their column."""
+"""Converts the dead-lettering history of messages (their `deaths` field) to an Arrow column."""
 
 from collections.abc import Sequence
 from operator import attrgetter
@@ -25,7 +25,10 @@ _REASONS = {number: name.removeprefix("DEATH_REASON_").lower() for name, number 
 
 
 def decode_deaths(records: Sequence[bytes], has_deaths: Sequence[bool]) -> pa.Array:
-    """Return the column for serialized messages. Only the dead letters are parsed; the others are null."""
+    """Return the `dead_letter` column for a list of serialized messages.
+
+    Only the messages that `has_deaths` marks as dead letters are parsed. The others get null.
+    """
     pairs = zip(records, has_deaths, strict=True)
     rows = [_row(pb.Message.FromString(record).deaths) if is_letter else None for record, is_letter in pairs]
     return pa.array(rows, ARROW_DEAD_LETTER)

@@ -1,4 +1,4 @@
-"""Exceptions of the data source. Spark reports them inside its own."""
+"""Exceptions of the `forebay.store` data source. Users see them wrapped in Spark's own exceptions."""
 
 from forebay_spark.errors import JobError
 

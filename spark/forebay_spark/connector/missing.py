@@ -1,4 +1,7 @@
-"""Accounts for positions without a message: those that expired are counted, and any others are a loss."""
+"""Counts the messages that left a queue before they were read.
+
+Expired messages are only counted, and any other missing message is treated as data loss.
+"""
 
 import logging
 from bisect import bisect_left, bisect_right
@@ -25,14 +28,17 @@ class Missing(NamedTuple):
 
 
 def report_loss(problem: str, *, fail: bool) -> None:
-    """Raise `DataLossError`, or log a warning if the user accepts losses."""
+    """Report lost messages: raise `DataLossError` if `fail` is set, and otherwise log a warning."""
     if fail:
         raise DataLossError(problem)
     log.warning("%s", problem)
 
 
 def expired_between(last: QueueRanges, ends: Sequence[int], positions: pb.GetPositionsResponse) -> int:
-    """Return the number of messages after `last` and before `ends` that `positions` lists as expired."""
+    """Count the messages that expired between the end of the batch `last` and the positions `ends`.
+
+    `positions` is the Store's response that lists the expired ranges.
+    """
     return sum(
         _count_expired(range(start, end), level.expired, last.gaps)
         for start, end, level in zip(last.ends, ends, positions.levels, strict=True)
@@ -40,15 +46,21 @@ def expired_between(last: QueueRanges, ends: Sequence[int], positions: pb.GetPos
 
 
 def missing_between(last: QueueRanges, starts: Sequence[int], positions: pb.GetPositionsResponse) -> Missing:
-    """Return what is skipped if reading continues after `last` at `starts`, none of which exceeds its level's first."""
+    """Count the expired and lost messages between the end of the batch `last` and the positions `starts`.
+
+    `starts` has one position per priority level. None may be beyond the first message that the level still holds.
+    """
     expired = expired_between(last, starts, positions)
     return Missing(expired, last.missing_before(starts) - expired)
 
 
 def missing_in_page(start: int, page: pb.ReadRangeResponse, gaps: Sequence[range]) -> Missing:
-    """Return what a page that was requested from `start` lacks, apart from `gaps`."""
+    """Count the expired and lost messages in a `ReadRange` response that was requested from `start`.
+
+    Positions in `gaps` are known to be empty, and are not counted.
+    """
     positions = range(start, page.next)
-    found = sum(each.end - each.start for each in page.positions)  # `decode_page` removes the messages
+    found = sum(span.end - span.start for span in page.positions)  # `decode_page` removes the messages
     if (absent := count_outside(positions, gaps) - found) <= 0:
         return Missing()
     expired = min(_count_expired(positions, page.expired, gaps), absent)
@@ -56,7 +68,10 @@ def missing_in_page(start: int, page: pb.ReadRangeResponse, gaps: Sequence[range
 
 
 def check_page(queue: str, start: int, page: pb.ReadRangeResponse, gaps: Sequence[range], *, fail: bool) -> Missing:
-    """Like `missing_in_page`, and report a loss."""
+    """Count the expired and lost messages in a `ReadRange` response.
+
+    A loss raises `DataLossError` if `fail` is set, and otherwise logs a warning.
+    """
     missing = missing_in_page(start, page, gaps)
     if missing.lost:
         problem = f"queue {queue} lost {Count(missing.lost, 'unread message')} from position {start} to {page.next - 1}"
@@ -67,8 +82,8 @@ def check_page(queue: str, start: int, page: pb.ReadRangeResponse, gaps: Sequenc
 def _count_expired(positions: range, expired: Iterable[pb.PositionRange], gaps: Sequence[range]) -> int:
     gaps = sorted(gaps, key=_START)
     count = 0
-    for each in expired:
-        if part := overlap(range(each.start, each.end), positions):
+    for span in expired:
+        if part := overlap(range(span.start, span.end), positions):
             near = gaps[bisect_right(gaps, part.start, key=_STOP) : bisect_left(gaps, part.stop, key=_START)]
             count += count_outside(part, near)
     return count

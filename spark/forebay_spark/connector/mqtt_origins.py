@@ -1,4 +1,7 @@
-"""Converts between the `mqtt` field of messages and its column. Each distinct value is converted once."""
+"""Converts a message's `mqtt` field (its MQTT sender and options) to and from a DataFrame column.
+
+For speed, each distinct value is converted only once.
+"""
 
 from functools import lru_cache
 from typing import Any
@@ -28,7 +31,7 @@ _PUBLISHED = ("user", "device", "client_id", "qos", "properties")
 
 
 def decode_origins(serialized: pa.Array) -> pa.Array:
-    """Return the column for serialized `MqttOrigin`s, which may be null."""
+    """Return the column of MQTT senders and options, given serialized `MqttOrigin` messages, which may be null."""
     distinct = serialized.dictionary_encode()
     return pa.array(map(_row, distinct.dictionary.to_pylist()), ARROW_MQTT_ORIGIN).take(distinct.indices)
 
@@ -41,7 +44,10 @@ def _row(data: bytes) -> tuple[Any, ...]:
 
 
 def encode_origins(column: pa.StructArray) -> pa.Array:
-    """Return the serialized field of each row, marked as forwarded. Raises `RowError`."""
+    """Encode each row's MQTT sender and options as the serialized `mqtt` field of a message.
+
+    The field's `forwarded` flag is set. Raises `RowError`.
+    """
     fields = [column.field(name).to_pylist() for name in _PUBLISHED]
     return pa.array(map(lru_cache(None)(_field), column.is_valid().to_pylist(), *fields), pa.large_binary())
 

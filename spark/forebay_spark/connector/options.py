@@ -16,17 +16,26 @@ SPARK_OPTIONS = ("checkpointlocation", "queryname")
 
 
 class SourceOptions:
-    """The options of one operation. Names are case-insensitive, and every problem raises `OptionError`."""
+    """The data source options that a user passed to one Spark read or write.
+
+    Names are case-insensitive, and every problem raises `OptionError`.
+    """
 
     def __init__(self, options: Mapping[str, str], operation: str, names: tuple[str, ...]) -> None:
-        """`names` lists the options that `operation` has in addition to the common ones."""
+        """Store the options, and raise `OptionError` if one has an unknown name.
+
+        The valid names are those in `COMMON` and in `names`. `operation` is used in the error message.
+        """
         self._values = {name.lower(): value.strip() for name, value in options.items()}
         known = (*COMMON, *names)
         if unknown := sorted(self._values.keys() - {name.lower() for name in known} - set(SPARK_OPTIONS)):
             raise OptionError(f"{operation} has no option {unknown[0]!r}: use {', '.join(known)}")
 
     def get(self, name: str, parse: Callable[[str], T], default: T) -> T:
-        """Return an option, or the default if it is not set. `parse` raises `ValueError` with the remedy."""
+        """Return an option's value converted by `parse`, or `default` if the option is not set.
+
+        A `ValueError` from `parse` should say how to fix the value. It is reported as an `OptionError`.
+        """
         if (text := self._values.get(name.lower())) is None:
             return default
         try:
@@ -37,7 +46,7 @@ class SourceOptions:
             raise OptionError(f"option {name} has the invalid value {text[:200]!r}: {error}") from None
 
     def require(self, name: str, example: str) -> str:
-        """Return an option that has no default."""
+        """Return a required option's value. Raises `OptionError`, which suggests `example`, if it is unset or empty."""
         if not (text := self._values.get(name.lower())):
             raise OptionError(f"option {name} is missing: set it, e.g. to {example}")
         return text
@@ -58,7 +67,7 @@ class SourceOptions:
 
 
 def parse_names(text: str, kind: str = "item") -> list[str]:
-    """Parse a list with commas, without repetitions. Raises `ValueError`."""
+    """Split a comma-separated list of names, and remove duplicates. Raises `ValueError` if it has no name."""
     if not (names := [name for part in text.split(",") if (name := part.strip())]):
         raise ValueError(f"name at least one {kind}")
     return list(dict.fromkeys(names))

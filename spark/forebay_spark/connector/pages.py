@@ -1,4 +1,7 @@
-"""Decodes a page of `ReadRange` into Arrow columns, without a Python object for each field."""
+"""Decodes the messages in a response of the Store's `ReadRange` call into Arrow columns.
+
+For speed, it avoids creating a Python object for each field.
+"""
 
 from functools import reduce
 from itertools import chain
@@ -30,23 +33,30 @@ ARROW_SCHEMA = pa.schema(
         ("body", pa.binary()),
     ]
 )
-"""The Arrow form of `SCHEMA`."""
+"""The Arrow schema of the message rows that are read from a Store. It matches the Spark schema `SCHEMA`."""
 ARROW_PROPERTIES = pa.struct([(field.name, field.dataType.simpleString()) for field in PROPERTIES_TYPE])
 OPTIONAL_COLUMNS = {PROPERTIES: ARROW_PROPERTIES, MQTT_ORIGIN: ARROW_MQTT_ORIGIN, DEAD_LETTER: ARROW_DEAD_LETTER}
 MIN_MESSAGES, MAX_FIELDS = 64, 256
-"""NumPy takes one step per field of the longest message, so a loop is faster for fewer messages or more fields."""
+"""The minimum messages per response, and the maximum fields per message, for decoding with NumPy.
+
+The NumPy decoder makes one pass for each field of the longest message. With fewer messages or more fields, decoding the
+messages one by one is faster.
+"""
 _NUMBERS = {field.name: field.number for field in pb.Message.DESCRIPTOR.fields}
 _ADDRESS, _BODY, _HEADER = (_NUMBERS[name] << 3 | LENGTH_DELIMITED for name in ("address", "body", "headers"))
 _PRIORITY, _TAKEN = (_NUMBERS[name] << 3 | VARINT for name in ("priority", "taken_ms"))
 _PROPERTY_TAGS = [_NUMBERS[field.name] << 3 | LENGTH_DELIMITED for field in ARROW_PROPERTIES]
 _EXCHANGE = _PROPERTY_TAGS[0]
-"""The lowest of them, and the only one for which an empty value differs from none."""
+"""The protobuf tag of a message's `exchange` field. All other message properties have higher tags.
+
+`exchange` is the only property for which an empty value means something other than an absent one.
+"""
 _MQTT, _DEATH = (_NUMBERS[name] << 3 | LENGTH_DELIMITED for name in ("mqtt", "deaths"))
 _KEY, _VALUE = (number << 3 | LENGTH_DELIMITED for number in (1, 2))
 
 
 def _unparsed_page_class() -> Any:
-    """Return a view of `ReadRangeResponse` that leaves the messages serialized and keeps the other fields."""
+    """Return a message class for `ReadRangeResponse` that leaves the messages serialized and keeps the other fields."""
     file = descriptor_pb2.FileDescriptorProto(name="page.proto", syntax="proto3")
     field = file.message_type.add(name="Page").field.add(name="messages")
     field.number = pb.ReadRangeResponse.DESCRIPTOR.fields_by_name["messages"].number
@@ -60,34 +70,38 @@ _UnparsedPage = _unparsed_page_class()
 
 
 class _IrregularError(Exception):
-    """The messages use an encoding that is left to protobuf."""
+    """The vectorized decoder cannot handle these messages, so the protobuf runtime must decode them."""
 
 
 class _Fields(NamedTuple):
-    """One field from each of several records."""
+    """The tags and byte ranges of one protobuf field from each of several serialized messages, as arrays."""
 
     tags: NDArray[np.uint8]
     numbers: Integers
     """The value of a varint, or the length of a length-delimited field."""
     starts: Integers
-    """Offset after the number."""
+    """For each protobuf field, the byte offset just after its varint value or length prefix.
+
+    For a length-delimited field, that is where its contents start.
+    """
     ends: Integers
 
 
 class _Decoded(NamedTuple):
-    """The messages of a page."""
+    """The decoded contents of the messages in one `ReadRange` response, as columns."""
 
     columns: list[pa.Array]
     properties: list[pa.Array]
     origins: pa.Array
     has_deaths: list[bool]
-    """It may be empty if no message has any."""
+    """Whether each message is a dead letter. The list may be empty if none is."""
 
 
 def decode_page(queue: str, data: bytes) -> tuple[pb.ReadRangeResponse, pa.RecordBatch]:
-    """Return a serialized response without its messages, and the messages as the columns of `ARROW_SCHEMA`.
+    """Decode a serialized `ReadRange` response into its metadata and an Arrow batch of its messages.
 
-    Each of `OPTIONAL_COLUMNS` follows only if a message needs it, so that plain messages do not pay for it.
+    The batch has the columns of `ARROW_SCHEMA`. To save work, each of `OPTIONAL_COLUMNS` is added only if some message
+    has a value for it.
     """
     unparsed = _UnparsedPage.FromString(data)
     records = unparsed.messages[:]
@@ -97,10 +111,10 @@ def decode_page(queue: str, data: bytes) -> tuple[pb.ReadRangeResponse, pa.Recor
         columns, properties, origins, has_deaths = _decode_columns(records)
     except _IrregularError:
         columns, properties, origins, has_deaths = _decode_each(records)
-    positions = np.concatenate([np.arange(0), *(np.arange(each.start, each.end) for each in page.positions)])
+    positions = np.concatenate([np.arange(0), *(np.arange(span.start, span.end) for span in page.positions)])
     batch = pa.RecordBatch.from_arrays([pa.repeat(queue, len(records)), positions, *columns], schema=ARROW_SCHEMA)
-    if any(each.null_count < len(each) for each in properties):
-        plain = reduce(pc.and_, (each.is_null() for each in properties))
+    if any(values.null_count < len(values) for values in properties):
+        plain = reduce(pc.and_, (values.is_null() for values in properties))
         column = pa.StructArray.from_arrays(properties, fields=list(ARROW_PROPERTIES), mask=plain)
         batch = batch.append_column(PROPERTIES, column)
     if origins.null_count < len(origins):
@@ -111,7 +125,7 @@ def decode_page(queue: str, data: bytes) -> tuple[pb.ReadRangeResponse, pa.Recor
 
 
 def select_columns(rows: pa.RecordBatch, names: list[str]) -> pa.RecordBatch:
-    """Return some columns of a page, with nulls for the optional ones that it lacks."""
+    """Return the named columns of a batch of messages, with nulls for optional columns that it lacks."""
     present = rows.schema.names
     columns = [rows[name] if name in present else pa.nulls(len(rows), OPTIONAL_COLUMNS[name]) for name in names]
     return pa.record_batch(columns, names=names)
@@ -142,13 +156,17 @@ def _properties_of(messages: list[pb.Message]) -> list[pa.Array]:
     if exchanges.count(None) == len(messages) and not any(map(any, others)):
         return []
     arrays = (
-        pa.array([each or None for each in values], field.type) for field, values in zip(fields, others, strict=True)
+        pa.array([value or None for value in values], field.type) for field, values in zip(fields, others, strict=True)
     )
     return [pa.array(exchanges, pa.string()), *arrays]
 
 
 def _decode_columns(records: list[bytes]) -> _Decoded:
-    """Read the first field of all records, then the second, and so on. As in protobuf, the last occurrence wins."""
+    """Decode serialized messages into columns with NumPy.
+
+    Each pass reads the next field of all messages at once. If a field occurs twice, the last value is used, as in
+    protobuf.
+    """
     if len(records) < MIN_MESSAGES:
         raise _IrregularError
     data = np.frombuffer(b"".join(records), np.uint8)
@@ -196,7 +214,10 @@ def _decode_columns(records: list[bytes]) -> _Decoded:
 
 
 def _decode_headers(data: NDArray[np.uint8], count: int, rows: Integers, starts: Integers, ends: Integers) -> pa.Array:
-    """Decode map entries, given the record and the extent of each."""
+    """Decode the serialized headers of `count` messages into an Arrow map column.
+
+    For each header, `rows` has the index of its message, and `starts` and `ends` have its byte range in `data`.
+    """
     order = starts.argsort(kind="stable")
     rows, starts, ends = rows[order], starts[order], ends[order]
     if (starts == ends).any():
@@ -207,7 +228,7 @@ def _decode_headers(data: NDArray[np.uint8], count: int, rows: Integers, starts:
     value = _read_fields(data, key.ends)
     if (value.tags != _VALUE).any() or (value.ends != ends).any():
         raise _IrregularError
-    keys, values = (_gather(data, each.starts, each.numbers).cast(pa.string()) for each in (key, value))
+    keys, values = (_gather(data, field.starts, field.numbers).cast(pa.string()) for field in (key, value))
     distinct = keys.dictionary_encode()
     ranks = pc.sort_indices(distinct.dictionary).to_numpy().argsort()[distinct.indices.to_numpy()]
     places = rows * len(distinct.dictionary) + ranks
@@ -237,7 +258,11 @@ def _read_fields(data: NDArray[np.uint8], offsets: Integers) -> _Fields:
 
 
 def _gather(data: NDArray[np.uint8], starts: Integers, lengths: Integers) -> pa.Array:
-    """Copy ascending ranges of bytes into an array, by way of one that also has the gaps between them."""
+    """Copy byte ranges of `data`, which must be in ascending order, into an Arrow binary array.
+
+    This first views `data` as an array in which the ranges alternate with the bytes between them, and then takes every
+    second element.
+    """
     offsets = np.full(2 * len(starts) + 1, len(data), np.int32)
     offsets[:-1:2], offsets[1::2] = starts, starts + lengths
     spaced = pa.Array.from_buffers(pa.binary(), 2 * len(starts), [None, pa.py_buffer(offsets), pa.py_buffer(data)])

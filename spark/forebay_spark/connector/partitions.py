@@ -1,4 +1,4 @@
-"""Reads one range of positions on an executor, as Arrow batches."""
+"""Divides a queue's messages into Spark partitions, and reads each on an executor as Arrow batches."""
 
 from collections.abc import Iterator, Mapping
 from concurrent.futures import Future
@@ -15,18 +15,21 @@ from forebay_spark.connector.ranges import QueueRanges, overlap
 
 @dataclass
 class RangePartition(InputPartition):
-    """Consecutive positions of one queue."""
+    """A Spark input partition that reads a range of consecutive message positions from one queue."""
 
     queue: str
     queue_id: str
     positions: range
     gaps: list[range]
-    """Positions that are expected to be empty."""
+    """Ranges of positions that are known to hold no messages, and so are not a loss."""
     incarnation: str = ""
 
 
 def plan_partitions(batch: Mapping[str, QueueRanges], max_rows: int) -> list[RangePartition]:
-    """Divide a batch among tasks, in the same way each time."""
+    """Divide a batch's queue positions into Spark partitions of at most `max_rows` positions.
+
+    The same batch always gives the same partitions.
+    """
     return [
         RangePartition(
             queue, ranges.queue_id, part, [gap for gap in ranges.gaps if overlap(gap, part)], ranges.incarnation
@@ -37,7 +40,10 @@ def plan_partitions(batch: Mapping[str, QueueRanges], max_rows: int) -> list[Ran
 
 
 def read_partition(endpoint: StoreEndpoint, part: RangePartition, *, fail_on_loss: bool) -> Iterator[pa.RecordBatch]:
-    """Yield the messages of a partition in order. Raises `ServiceError` and `DataLossError`."""
+    """Read one Spark partition's range of messages from the Store, and yield them in queue order.
+
+    Raises `ServiceError` and `DataLossError`.
+    """
     start, end = part.positions.start, part.positions.stop
     with StoreConnection(endpoint) as connection:
 

@@ -1,9 +1,9 @@
-"""Publishes batches of serialized messages in order, optionally at a limited rate.
+"""Publishes batches of serialized messages to a Store in order, optionally at a limited rate.
 
-- A batch starts when the previous one is confirmed, which keeps the order.
-- Each batch is published under a name that is derived from its identity and its content. A retry with the same rows
-  is therefore deduplicated, and one with other rows is never mistaken for a duplicate.
-- The retry of a task can get its rows in another order. `publish_spool` explains how it avoids duplicates then.
+- To keep the order, each batch is sent only after the Store has confirmed the previous one.
+- The Store deduplicates by publisher name. Each batch gets its own name, derived from the caller's ID for the batch and
+  from its content. A retry with the same rows is therefore deduplicated, but a batch with different rows never is.
+- A retried Spark task may get its rows in a different order. See `publish_spool` for how duplicates are avoided then.
 """
 
 import logging
@@ -28,11 +28,14 @@ log = logging.getLogger(__name__)
 BATCH_MESSAGES = 1024
 WINDOW_MESSAGES = 16_384
 BURST_SECONDS = 0.1
-"""At a limited rate, the messages of this much time are sent together."""
+"""When the publishing rate is limited, the messages allowed for this many seconds are sent together."""
 
 
 class RateLimit:
-    """Spaces bursts of messages evenly. Time lost to an outage is not made up."""
+    """Limits the publishing rate by sending small bursts of messages at even intervals.
+
+    After an outage, it does not send faster to catch up.
+    """
 
     def __init__(self, per_second: float, clock: Clock | None = None) -> None:
         self.burst = max(int(per_second * BURST_SECONDS), 1)
@@ -41,24 +44,31 @@ class RateLimit:
         self._due = self._clock.monotonic()
 
     async def wait(self) -> None:
-        """Wait until the next burst is due."""
+        """Wait until the rate limit allows the next burst of messages."""
         now = self._clock.monotonic()
         self._due = max(self._due, now)
         if self._due > now:
             await self._clock.sleep(self._due - now)
 
     def count(self, messages: int) -> None:
-        """Record the messages of a burst."""
+        """Record that this many messages were sent, which delays the next burst accordingly."""
         self._due += messages / self._per_second
 
 
 class BatchPublisher:
-    """Publishes one batch while the caller prepares the next. Its methods raise `ServiceError` and `ClientError`."""
+    """Publishes batches of messages to a Store in the background, one batch at a time.
+
+    The caller can prepare the next batch meanwhile. Its methods raise `ServiceError` and `ClientError`.
+    """
 
     def __init__(
         self, connection: StoreConnection, limit: RateLimit | None = None, *, forwarding: bool = False
     ) -> None:
-        """`forwarding` is as in `PublishSettings`."""
+        """Create the publisher. `limit` caps its rate.
+
+        Set `forwarding` if the messages come from a source that keeps them until they are confirmed. See
+        `PublishSettings.forwarding`.
+        """
         self._connection = connection
         self._limit = limit
         self._settings = PublishSettings(
@@ -70,20 +80,30 @@ class BatchPublisher:
         self._pending: Future[None] | None = None
 
     def publish(self, identity: bytes, contents: list[bytes]) -> None:
-        """Start a batch as soon as the previous one is confirmed, which keeps the order."""
+        """Start publishing a batch of messages once the Store has confirmed the previous batch.
+
+        Waiting for that keeps the messages in order.
+        """
         self._start(_name(identity, b"".join(contents)), 1, contents)
 
     def publish_spool(self, identity: bytes, spool: MessageSpool, *, preserve_order: bool) -> None:
-        """Publish all messages of a task, unless an earlier attempt has done so in any order, and wait for that.
+        """Publish all messages of a Spark task, and wait until the Store has confirmed them.
 
-        The canonical order gives every attempt the same batches. With `preserve_order` they can differ, so the last
-        message is the proof. It follows the confirms of all others, under a name that does not depend on the order,
-        and with a number by which a later attempt finds it: one of its queues may have refused it.
+        A retry of the task may get its rows in a different order. How it is deduplicated depends on `preserve_order`.
+
+        Without it, the messages are sorted first. Every attempt then sends the same batches, and the Store deduplicates
+        them.
+
+        With it, the batches can differ between attempts, so the last message serves as a marker of completion. That
+        message is sent after all others are confirmed, under a publisher name that does not depend on the order. A
+        retry asks the Store for that publisher's last sequence number, which identifies the message. If there is one,
+        the retry sends only that message again, because one of its queues may have refused it. If the earlier attempt
+        stopped before its last message, a retry with a different order can publish duplicates.
         """
         if not len(spool):
             return
         name, numbers = _name(identity, spool.digest()), spool.numbers()
-        # The answer waits for every queue of the Store, so it is requested only if it is needed.
+        # The response waits for every queue of the Store, so it is requested only if it is needed.
         proof = self._connection.call(partial(_last_number, name)) if preserve_order else 0
         last = np.flatnonzero(numbers == proof)[:1]
         if not len(last):
@@ -101,7 +121,7 @@ class BatchPublisher:
         self._pending = self._connection.start(send, retry_seconds=0)  # the publisher retries by itself
 
     def flush(self) -> None:
-        """Wait until the Store has confirmed every batch."""
+        """Wait until the Store has confirmed all messages published so far."""
         if pending := self._pending:
             self._pending = None
             pending.result()
@@ -127,7 +147,11 @@ def _name(identity: bytes, content: bytes) -> str:
 
 
 async def _last_number(name: str, store: Store) -> int:
-    """Return 0 also if the Store will not tell. That must not stop a write, and can only cause duplicates."""
+    """Return the last sequence number that the Store has received from a publisher.
+
+    Return 0 if the Store denies the request or a queue has crashed. The write should not fail for that, since the only
+    consequence is that a retry may publish duplicates.
+    """
     try:
         return await store.last_number(name)
     except (PermissionDeniedError, UnavailableError) as error:

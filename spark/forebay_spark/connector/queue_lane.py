@@ -1,4 +1,4 @@
-"""Looks up the times of receipt in one priority level of a queue."""
+"""Looks up when the Store received the messages at given positions in one priority level of a queue."""
 
 from functools import partial
 
@@ -10,7 +10,10 @@ _AFTER_ALL = 1 << 62
 
 
 def first_time(connection: StoreConnection, queue: str, incarnation: str, positions: range) -> int | None:
-    """Return the time of receipt of the first message in a range, or None if it has none. Raises `ServiceError`."""
+    """Return when the Store received the first message in a range of queue positions, in Unix microseconds.
+
+    Return None if the range holds no message. Raises `ServiceError`.
+    """
     start, end = positions.start, positions.stop
     while start < end:
         page = connection.call(partial(Store.read_range, queue=queue, start=start, end=end, incarnation=incarnation))
@@ -21,7 +24,10 @@ def first_time(connection: StoreConnection, queue: str, incarnation: str, positi
 
 
 class QueueLane:
-    """A range of positions. An empty position counts as a row with the time of the next message."""
+    """Looks up when the Store received the messages in a range of queue positions.
+
+    A position without a message is treated as a row that has the receive time of the next message.
+    """
 
     def __init__(self, connection: StoreConnection, queue: str, incarnation: str, positions: range) -> None:
         self._first_time = partial(first_time, connection, queue, incarnation)
@@ -29,7 +35,10 @@ class QueueLane:
         self.met_empty_position = False
 
     def prefix(self, rows: int) -> Prefix:
-        """Describe the first positions. Raises `ServiceError`."""
+        """Describe the first `rows` positions of the range: their count, end, and last receive time.
+
+        Raises `ServiceError`.
+        """
         if not (positions := self._positions[:rows]):
             return Prefix()
         time = self._first_time(positions[-1:])

@@ -1,4 +1,7 @@
-"""Plans batches: the positions that each one reads from a queue, and their JSON form in checkpoints."""
+"""Plans which message positions each batch reads from a queue.
+
+It also converts these plans to and from the JSON that is stored in checkpoints.
+"""
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -8,38 +11,53 @@ from typing import Any, Self
 from forebay.pb.store.v1 import store_pb2 as pb
 
 LEVEL_POSITIONS = 1 << 48
-"""Each priority level begins at a multiple of this."""
+"""Number of positions in each priority level. Each level begins at a multiple of this."""
 
 
 @dataclass(frozen=True)
 class QueueRanges:
-    """The positions of one queue that a batch reads."""
+    """The messages that one Spark batch reads from one queue, as a range of positions per priority level.
+
+    A position is a message's sequence number in its queue.
+    """
 
     queue_id: str
     levels: tuple[range, ...]
-    """One range for each priority level, highest first."""
+    """The positions that the batch reads in each priority level of the queue, highest priority first."""
     gaps: tuple[range, ...] = ()
-    """Positions, in this batch or a later one, that were already empty when reading began. They are not a loss."""
-    incarnation: str = ""
-    """Empty if the batch was planned by a release, or with a Store, that predates incarnations."""
-    period: int = field(default=0, compare=False)
-    """The Store's period in which the positions were reserved; 0 if it is not known."""
-    last_times: tuple[int, ...] = field(default=(), compare=False)
-    """For each level, the time of receipt of the message before its end; 0 if it is not known.
+    """Ranges of queue positions that already held no messages when reading began.
 
-    Another time at that position shows that the Store has returned to a snapshot, and has used the position again.
+    They may lie in this batch or in a later one. Finding no message there does not count as data loss.
+    """
+    incarnation: str = ""
+    """The queue's incarnation ID, which changes when the queue is restored or created again.
+
+    Empty if the batch was planned by a release, or with a Store, that predates incarnations.
+    """
+    period: int = field(default=0, compare=False)
+    """Identifies the period of the Store's uptime in which this batch was planned, or 0 if unknown.
+
+    A new period begins at each restart or failover of the Store.
+    """
+    last_times: tuple[int, ...] = field(default=(), compare=False)
+    """Per priority level, the receive time of the last message before the batch's end; 0 if unknown.
+
+    If that position later has another time, the Store was restored from a snapshot and has reused the position.
     """
 
     @classmethod
     def at_head(cls, positions: pb.GetPositionsResponse) -> Self:
-        """Return the empty batch that precedes the oldest messages."""
+        """Return the starting point for reading a queue from its oldest messages.
+
+        It has the form of an empty batch that ends just before those messages.
+        """
         levels = tuple(range(level.first, level.first) for level in positions.levels)
         gaps = tuple(range(gap.start, gap.end) for level in positions.levels for gap in level.gaps)
         return cls(positions.queue_id, levels, gaps, positions.incarnation, positions.period)
 
     @property
     def ends(self) -> list[int]:
-        """The position in each level at which the next batch begins."""
+        """For each priority level of the queue, the message position at which the next batch begins."""
         return [level.stop for level in self.levels]
 
     @property
@@ -49,11 +67,14 @@ class QueueRanges:
 
     @property
     def rows(self) -> int:
-        """Number of messages in the batch, unless some are lost."""
+        """Expected number of messages in the batch. Fewer are read if some leave the queue in the meantime."""
         return sum(count_outside(level, self.gaps) for level in self.levels)
 
     def continues_in(self, positions: pb.GetPositionsResponse, *, read_only: bool = False) -> bool:
-        """Return whether the queue is the one that this batch was planned for, and has not returned to before that."""
+        """Return whether reading can continue after this batch in the queue that `positions` describes.
+
+        It cannot if the queue was recreated, or was restored to a state from before the batch.
+        """
         # An older Store records no observations. Since nothing is removed, it is safe to trust its positions.
         unrecorded = read_only and not (self.incarnation and positions.incarnation)
         if read_only:
@@ -75,11 +96,17 @@ class QueueRanges:
         return positions.reserved_without_incarnation or not any(end % LEVEL_POSITIONS for end in self.ends)
 
     def missing_before(self, starts: Sequence[int]) -> int:
-        """Return the number of messages that are skipped if reading continues at these positions, one per level."""
+        """Return how many messages lie between the end of this batch and the positions `starts`.
+
+        `starts` has one position per priority level.
+        """
         return sum(count_outside(between, self.gaps) for between in map(range, self.ends, starts))
 
     def lag(self, positions: pb.GetPositionsResponse) -> int:
-        """Return the number of messages that follow this batch. It can be too high if not all gaps are listed."""
+        """Return the number of messages in the queue after this batch.
+
+        It can be too high if the Store has not listed all ranges of empty positions.
+        """
         lag = 0
         for end, level in zip(self.ends, positions.levels, strict=True):
             gaps = (range(gap.start, gap.end) for gap in level.gaps)
@@ -89,7 +116,11 @@ class QueueRanges:
     def following(
         self, positions: pb.GetPositionsResponse, ends: Sequence[int] | None = None, max_rows: int | None = None
     ) -> "QueueRanges":
-        """Return the next batch. It stays below `ends`, and higher priorities use up `max_rows` first."""
+        """Plan the batch that follows this one.
+
+        It ends no later than `ends`, which has one position per priority level. It has at most `max_rows` positions,
+        which go to the higher priorities first.
+        """
         levels: list[range] = []
         for at, level in enumerate(positions.levels):
             stop = level.next if ends is None else min(level.next, ends[at])
@@ -98,13 +129,16 @@ class QueueRanges:
             levels.append(range(start, start + count))
             max_rows = None if max_rows is None else max_rows - count
         ahead = [range(batch.start, level.next) for batch, level in zip(levels, positions.levels, strict=True)]
-        gaps = tuple(gap for gap in self.gaps if any(overlap(gap, each) for each in ahead))
+        gaps = tuple(gap for gap in self.gaps if any(overlap(gap, span) for span in ahead))
         return QueueRanges(
             self.queue_id, tuple(levels), gaps, self.incarnation or positions.incarnation, positions.period
         )
 
     def split(self, max_rows: int) -> Iterator[range]:
-        """Divide each level into equal parts of at most `max_rows` positions. The result depends on nothing else."""
+        """Divide the batch into ranges of at most `max_rows` message positions.
+
+        Each priority level is divided evenly into ranges of its own. The same batch always gives the same ranges.
+        """
         for level in self.levels:
             count = -(-len(level) // max_rows)
             for part in range(count):
@@ -136,12 +170,15 @@ def overlap(one: range, other: range) -> range:
 
 
 def count_outside(positions: range, gaps: Iterable[range]) -> int:
-    """Return the number of positions that are in none of the gaps."""
+    """Count the numbers in the range `positions` that lie outside all of the ranges `gaps`."""
     return len(positions) - sum(len(overlap(positions, gap)) for gap in gaps)
 
 
 def share_rows(backlogs: Mapping[str, int], max_rows: int) -> dict[str, int]:
-    """Divide a row limit equally among queues. What a short queue cannot use goes to the others."""
+    """Divide `max_rows` equally among queues, given the number of unread messages in each.
+
+    If a queue has fewer messages than its share, the remainder goes to the other queues.
+    """
     shares: dict[str, int] = {}
     for queue in sorted(backlogs, key=backlogs.__getitem__):
         shares[queue] = min(backlogs[queue], max_rows // (len(backlogs) - len(shares)))
@@ -150,11 +187,11 @@ def share_rows(backlogs: Mapping[str, int], max_rows: int) -> dict[str, int]:
 
 
 def _to_pairs(ranges: Iterable[range]) -> list[list[int]]:
-    return [[each.start, each.stop] for each in ranges]
+    return [[span.start, span.stop] for span in ranges]
 
 
 def _from_pairs(pairs: Iterable[Sequence[int]]) -> tuple[range, ...]:
     ranges = tuple(range(start, stop) for start, stop in pairs)
-    if not all(0 <= each.start <= each.stop < 1 << 63 for each in ranges):
+    if not all(0 <= span.start <= span.stop < 1 << 63 for span in ranges):
         raise ValueError
     return ranges

@@ -1,4 +1,4 @@
-"""The batch reader, and what it shares with the streaming reader."""
+"""The reader for `spark.read` on a Store's queues, and the base class that the streaming reader shares."""
 
 import json
 from collections.abc import Iterator, Mapping, Sequence
@@ -24,7 +24,7 @@ DEFAULT_PARTITION_ROWS = 250_000
 
 
 class RangeReader:
-    """The settings and the executor's side of both readers."""
+    """Base class of the batch and streaming readers: their common options, and the reading on the executors."""
 
     def __init__(self, options: SourceOptions, schema: StructType, cores: int) -> None:
         fixed = schema_with(lambda option: options.get(option, parse_flag, default=False))
@@ -48,7 +48,11 @@ class RangeReader:
 
 
 class BatchReader(RangeReader, DataSourceReader):
-    """Reads what the queues hold when the query is planned, or the given ranges, and removes nothing."""
+    """Reads a Store's queues for `spark.read`, without removing any message.
+
+    By default it reads the messages that are queued when the query is planned. The option `ranges` selects specific
+    positions instead.
+    """
 
     def __init__(self, options: Mapping[str, str], schema: StructType, cores: int = 1) -> None:
         parsed = SourceOptions(options, "read", (*READ_OPTIONS, "ranges"))
@@ -56,7 +60,7 @@ class BatchReader(RangeReader, DataSourceReader):
         self._ranges: Batch = parsed.get("ranges", self._parse_ranges, {})
 
     def partitions(self) -> Sequence[InputPartition]:
-        """Plan the tasks."""
+        """Divide the messages to read into Spark partitions, each of which is a range within one queue."""
         batch = dict(self._ranges)
         # Ranges with an ID were planned from the queue's positions, and their reader may have to outlast a failover.
         if unplanned := [queue for queue in self._queues if queue not in batch or not batch[queue].queue_id]:
@@ -81,11 +85,14 @@ class BatchReader(RangeReader, DataSourceReader):
 
 
 def _check_ranges(queue: str, ranges: Sequence[range], ends: Sequence[int]) -> None:
-    """Refuse positions that no message has had. They would count as lost, and could need billions of tasks."""
+    """Raise `OptionError` if the user's ranges include positions that the queue has not assigned yet.
+
+    Such positions would be counted as lost messages, and reading them could take billions of tasks.
+    """
     assigned = [[end - end % LEVEL_POSITIONS, end] for end in ends]
-    for each in ranges:
-        if each and not any(start <= each.start and each.stop <= end for start, end in assigned):
+    for span in ranges:
+        if span and not any(start <= span.start and span.stop <= end for start, end in assigned):
             raise OptionError(
-                f"option ranges has [{each.start}, {each.stop}] for queue {queue}, which has not assigned all of "
+                f"option ranges has [{span.start}, {span.stop}] for queue {queue}, which has not assigned all of "
                 f"these positions: stay within {' or '.join(map(str, assigned))}"
             )

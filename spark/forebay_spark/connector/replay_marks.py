@@ -1,4 +1,7 @@
-"""The headers that mark a replayed message, and their recognition by the archive that it came from."""
+"""Marks messages with headers when they are replayed from an archive, and recognizes those headers.
+
+This lets the archive job avoid storing a replayed message a second time.
+"""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -8,22 +11,32 @@ import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 
 RUN_HEADER = "x-forebay-replay"
-"""The ID of the run."""
+"""Name of the header that holds the ID of the replay run."""
 SIGNATURE_HEADER = "x-forebay-replay-signature"
-"""It covers the address and the body, and so tells a copy from a consumer's result that has inherited the headers."""
+"""Name of the header that holds a signature of a replayed message's address and body.
+
+A consumer may copy a replayed message's headers to a new message. The signature then does not match, so the new message
+is not mistaken for a replay.
+"""
 ORIGINAL_ADDRESS_HEADER = "x-forebay-original-address"
-"""The archived address, if the run has replaced it."""
+"""Name of the header that holds a message's original address, if it is replayed to a different one."""
 
 
 @dataclass(frozen=True)
 class ReplayMarks:
-    """The marks of one archive. No publisher and no other archive can produce them."""
+    """Signs the messages that are replayed from one archive, and recognizes them when they come back.
+
+    The signatures use the archive's secret key, so publishers and other archives cannot forge them.
+    """
 
     key: bytes = field(default=b"", repr=False)
-    """Without a key, nothing is signed or recognized."""
+    """The archive's secret signing key. If it is empty, nothing is signed or recognized."""
 
     def headers(self, run_id: str, rows: pa.RecordBatch, address: str | None) -> dict[str, pa.Array]:
-        """Return the headers for archived rows, which are published to `address` if that is given."""
+        """Return the headers to add to archived messages when they are replayed, as one column per header.
+
+        `address` is the address to publish them to, or None if they keep their own.
+        """
         headers = {RUN_HEADER: pa.repeat(run_id, len(rows))}
         addresses = rows["address"]
         if address is not None:
@@ -34,7 +47,10 @@ class ReplayMarks:
         return headers
 
     def find_copies(self, rows: pa.RecordBatch, dead_letter_column: str) -> pa.Array:
-        """Return whether each row is a copy of an archived message. A dead letter of such a copy is a new event."""
+        """Return a mask of the rows that are messages replayed from this archive.
+
+        A replayed message that was then dead-lettered counts as a new message, and is not included.
+        """
         given = pc.map_lookup(rows["headers"], SIGNATURE_HEADER, "last")
         if not self.key or given.null_count == len(rows):
             return pa.repeat(False, len(rows))

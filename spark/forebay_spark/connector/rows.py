@@ -27,7 +27,10 @@ COLUMN_TYPES: dict[str, tuple[str, ...]] = {
     MQTT_ORIGIN: (MQTT_ORIGIN_TYPE.simpleString(),),
 }
 STORE_COLUMNS = ("queue", "position", "timestamp", DEAD_LETTER)
-"""Columns that the Store assigns. They are accepted, so that what was read can be written."""
+"""The columns whose values the Store assigns.
+
+The writer accepts them but does not publish them, so that rows that were read from a Store can be written back.
+"""
 MAX_PRIORITY = (1 << 32) - 1
 _BODY, _HEADERS = (pb.Message.DESCRIPTOR.fields_by_name[name].number for name in ("body", "headers"))
 _KEY, _VALUE = 1, 2
@@ -67,7 +70,10 @@ def _check_properties(kind: DataType) -> None:
 
 
 def row_ranks(batch: pa.RecordBatch) -> NDArray[np.int64]:
-    """Return each row's `position`, or 0 if it has no such integer."""
+    """Return each row's value in the integer column `position`, for use as a sort key.
+
+    The value is 0 if it is null, or if there is no such column.
+    """
     for name, values in zip(batch.schema.names, batch.columns, strict=True):
         if name.lower() == "position" and pa.types.is_integer(values.type):
             return np.asarray(values.fill_null(0).to_numpy(), np.int64)
@@ -81,11 +87,14 @@ def encode_rows(
     virtual_host: str = DEFAULT_HOST,
     added_headers: Mapping[str, pa.Array] | None = None,
 ) -> list[bytes]:
-    """Return a serialized message for each row; the same rows give the same bytes. Raises `RowError`.
+    """Encode each row as a serialized protobuf message. Raises `RowError`.
 
-    `route` overrides that of the rows. Otherwise a row without an exchange goes to `amq.topic` in `virtual_host`.
-    Fields are encoded a column at a time and concatenated. The result equals protobuf's deterministic form, except that
-    an empty body is written, and that `added_headers` follow the others, which they replace.
+    If `route` is given, it replaces each row's exchange and address. Otherwise, a row without an exchange goes to
+    `amq.topic` in `virtual_host`.
+
+    The fields are encoded one column at a time and then concatenated. Equal rows always give equal bytes. The result
+    matches protobuf's deterministic serialization, with two exceptions. An empty body is written explicitly.
+    `added_headers` are written after the row's own headers, and so override those of the same name.
     """
     address = route.address if route else None
     columns = dict(zip(map(str.lower, batch.schema.names), batch.columns, strict=True))
@@ -138,7 +147,7 @@ def _encode_headers(headers: pa.MapArray) -> pa.Array:
         name = keys.filter(values.is_null())[0].as_py().decode()
         raise RowError(f"column headers has null for {name!r}: remove such entries with map_filter")
     entries = _join(*_delimited(_HEADERS, _join(*_delimited(_KEY, keys), *_delimited(_VALUE, values))))
-    # Protobuf's deterministic order, in which a key follows those that start with it.
+    # This is protobuf's deterministic order, in which a key follows the longer keys that start with it.
     distinct = keys.dictionary_encode()
     ranks = pc.sort_indices(_join(distinct.dictionary, pa.scalar(b"\xff", _BYTES))).to_numpy().argsort()
     places = np.repeat(np.arange(len(counts)), counts) * len(ranks) + ranks[distinct.indices.to_numpy()]
@@ -147,7 +156,7 @@ def _encode_headers(headers: pa.MapArray) -> pa.Array:
 
 
 def _delimited(field: int, contents: pa.Array) -> tuple[pa.Array, pa.Array]:
-    """Return the two parts of a length-delimited field."""
+    """Return the header and the contents of a length-delimited field, for each row."""
     return _encode_distinct(pc.binary_length(contents), partial(proto_wire.field_header, field)), contents
 
 

@@ -27,7 +27,10 @@ SCHEMA = StructType(
     ]
 )
 PROPERTIES = "message_properties"
-"""An optional column. It is one struct, because names such as `message_id` are common among users' own columns."""
+"""Name of the optional struct column that holds the message properties.
+
+They share one column because names such as `message_id` would often clash with users' own columns.
+"""
 PROPERTIES_TYPE = StructType(
     [
         StructField("exchange", StringType()),
@@ -58,7 +61,7 @@ MQTT_ORIGIN_TYPE = StructType(
     ]
 )
 DEAD_LETTER = "dead_letter"
-"""An optional column for the reason why a message was dead-lettered, and its route until then."""
+"""Name of the optional column that says why a message was dead-lettered, and its earlier route."""
 DEAD_LETTER_TYPE = StructType(
     [
         *(StructField(name, StringType()) for name in ("reason", "queue", "address", "exchange")),
@@ -71,9 +74,16 @@ OPTIONAL_FIELDS = {
     "includeMqttOrigin": StructField(MQTT_ORIGIN, MQTT_ORIGIN_TYPE),
     "includeDeadLetter": StructField(DEAD_LETTER, DEAD_LETTER_TYPE),
 }
-"""By the option that adds each. The checkpoint of a join, or a Delta sink, would refuse a column that just appears."""
+"""Maps the name of each `include...` option to the optional column that it adds.
+
+These columns are off by default. An unexpected new column would break existing queries that write to a Delta table, or
+that have a join in their checkpoint.
+"""
 
 
 def schema_with(is_set: Callable[[str], bool]) -> StructType:
-    """Return `SCHEMA` with the columns of the options that are set."""
+    """Return the Spark schema of message rows, including the optional columns that the user asked for.
+
+    `is_set` says whether an option such as `includeProperties` is turned on.
+    """
     return StructType([*SCHEMA, *(field for option, field in OPTIONAL_FIELDS.items() if is_set(option))])

@@ -1,4 +1,7 @@
-"""Entry points of the data source. Spark loads this module in every planning worker, so it imports little."""
+"""Defines the Spark data source `forebay.store`, and registers Forebay's data sources in a session.
+
+This module has few imports, because Spark loads it in every Python worker that plans a query.
+"""
 # ruff: noqa: N802 - Spark names the methods
 
 from typing import TYPE_CHECKING, ClassVar
@@ -17,7 +20,7 @@ FORMAT = "forebay.store"
 
 
 def start_session(builder: "SparkSession.Builder | None" = None) -> "SparkSession":
-    """Do what `builder.getOrCreate()` does, and `register` the formats.
+    """Get or create a Spark session, as `builder.getOrCreate()` does, and `register` the formats.
 
     It uses the Java of the `spark` extra if there is no other, and is safe after calls of a Forebay client.
 
@@ -29,6 +32,7 @@ def start_session(builder: "SparkSession.Builder | None" = None) -> "SparkSessio
 
     Raises:
         JavaMissingError: There is no usable Java.
+        OptionError: Only `pyspark-client` is installed, and no server of Spark Connect is specified.
     """
     from pyspark.sql import SparkSession
 

@@ -1,4 +1,7 @@
-"""Holds the messages of one task in a temporary file, and identifies them whatever their order."""
+"""Buffers the messages that one Spark task publishes in a temporary file.
+
+It also hashes them, so that a retry of the task can be recognized even if its rows arrive in a different order.
+"""
 
 import mmap
 from array import array
@@ -17,7 +20,10 @@ Indexes = NDArray[np.int64]
 
 
 class MessageSpool:
-    """Serialized messages by index. Each takes 32 bytes of memory. Methods raise `OSError`."""
+    """A temporary file that buffers serialized messages, which can be read back by their index.
+
+    Only 32 bytes per message are kept in memory. Methods raise `OSError`.
+    """
 
     def __init__(self, file: IO[bytes]) -> None:
         self._file = file
@@ -29,26 +35,35 @@ class MessageSpool:
         return len(self._sizes)
 
     def extend(self, contents: Sequence[bytes], ranks: Indexes) -> None:
-        """Append messages, each with its rank in `canonical_order`."""
+        """Append serialized messages to the file.
+
+        `ranks` has one integer per message, by which `canonical_order` later sorts them.
+        """
         self._ranks.frombytes(ranks.tobytes())
         self._file.writelines(contents)
         self._sizes.extend(map(len, contents))
         self._hashes += b"".join([blake2b(content, digest_size=8 * _HASH_WORDS).digest() for content in contents])
 
     def digest(self) -> bytes:
-        """Return a value that is the same for the same messages in any order."""
+        """Return a hash of all messages in the file that does not depend on their order."""
         return b"%d/%b" % (len(self), self._words().sum(axis=0, dtype=np.uint64).astype("<u8").tobytes())
 
     def numbers(self) -> Indexes:
-        """Return a positive number for each message that depends only on its content."""
+        """Return a positive integer for each message, derived from a hash of its content."""
         return (self._words()[:, 0] >> np.uint64(64 - _NUMBER_BITS)).astype(np.int64) + 1
 
     def canonical_order(self) -> Indexes:
-        """Return the indexes by rank, and within a rank in an order that depends only on the contents."""
+        """Return the message indexes in an order that does not depend on the order of appending.
+
+        They are sorted by the ranks given to `extend`, and then by a hash of the content.
+        """
         return np.lexsort((*self._words().T, np.array(self._ranks, np.int64))).astype(np.int64)
 
     def batches(self, indexes: Indexes) -> Iterator[list[bytes]]:
-        """Yield the messages with these indexes. A batch ends with the message that reaches one of the limits."""
+        """Yield the messages at these indexes, in batches.
+
+        A batch ends with the message at which it reaches `MAX_BATCH_MESSAGES` or `MAX_BATCH_BYTES`.
+        """
         self._file.flush()
         sizes = np.array(self._sizes, np.int64)
         ends = sizes.cumsum()

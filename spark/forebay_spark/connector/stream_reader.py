@@ -32,10 +32,14 @@ _STREAM_OPTIONS = ("maxRowsPerTrigger", "advanceByTime", "claim", "readOnly")
 
 
 class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailableNow):
-    """Reads queues in micro-batches. Unless it is read-only, it claims them and removes each committed batch.
+    """The Spark streaming reader of `forebay.store`, which reads queues in micro-batches.
 
-    An offset holds the whole of its batch, start and end, so a batch that is repeated has the same rows. It also holds
-    the name of the claim, so only a query with the same checkpoint can continue.
+    Unless it is read-only, it acquires the exclusive right to consume the queues, and removes the messages of each
+    batch that Spark has committed.
+
+    Each offset holds both the start and the end of its batch, so that a repeated batch has the same rows. The offset
+    also holds the owner name under which the query consumes the queues. Only a query with the same checkpoint can
+    therefore continue reading.
     """
 
     def __init__(self, options: Mapping[str, str], schema: StructType, cores: int = 1) -> None:
@@ -55,27 +59,33 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
         self._cursors: dict[str, QueueCursor] = {}
         self._available_now = False
         self._ends: dict[str, Sequence[int]] = {}
-        """With the trigger availableNow: where the queues ended when the first batch was planned."""
+        """For the trigger `availableNow`, the positions at which reading of each queue stops.
+
+        They are the ends of the queue at the time when the first batch was planned.
+        """
         self._lags: dict[str, int] = {}
         self._expired: Counter[str] = Counter()
 
     def initialOffset(self) -> Offset:
-        """Return a constant: Spark asks again if it has to repeat the first batch."""
+        """Return the offset before the first batch.
+
+        It is always the same, because Spark asks for it again if it has to repeat the first batch.
+        """
         return {"version": OFFSET_VERSION, "claim": "", "queues": {}}
 
     def getDefaultReadLimit(self) -> ReadLimit:
-        """Return the row limit of a trigger."""
+        """Return the maximum number of rows per micro-batch, as a Spark `ReadLimit`."""
         return ReadMaxRows(self._max_rows) if self._max_rows else ReadAllAvailable()
 
     def prepareForTriggerAvailableNow(self) -> None:
-        """Read no further than the messages that exist at the start."""
+        """Prepare for `Trigger.AvailableNow`: read only the messages that are queued when the query starts."""
         self._available_now = True
 
     def latestOffset(self, start: Offset, limit: ReadLimit) -> Offset:
-        """Remove the batch that ends at `start` from the queues, and plan the next one.
+        """Remove the batch that ends at `start` from the queues, and return the next batch's offset.
 
-        Spark asks only after it has committed that batch. Its own call of `commit` comes when another batch follows,
-        which would leave the last one in the queues.
+        Removing it is safe, because Spark calls this method only after it has committed that batch. It is not left to
+        `commit`, which Spark calls only when another batch follows. The last batch would then stay in the queues.
         """
         last = self._attach(start)
         if self._warns_of_removal and start == self.initialOffset():
@@ -91,12 +101,18 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
         return {**offset, "readOnly": True} if self._read_only else offset
 
     def reportLatestOffset(self) -> Offset | None:
-        """Return the figures that the query's progress shows as the source's `latestOffset`."""
+        """Return the numbers of unread and expired messages, in total and by queue.
+
+        Spark shows them as `latestOffset` in the query's progress report.
+        """
         queues = {queue: {"lag": lag, "expired": self._expired[queue]} for queue, lag in self._lags.items()}
         return {"lag": sum(self._lags.values()), "expired": self._expired.total(), "queues": queues} if queues else None
 
     def partitions(self, start: Offset, end: Offset) -> Sequence[InputPartition]:
-        """Plan the tasks of the batch that `end` describes. Spark also runs batches without data, for its state."""
+        """Return the partitions that read the micro-batch described by the offset `end`.
+
+        There are none if `start` equals `end`. Spark runs such empty batches to update the state of a stateful query.
+        """
         if start == end:
             return []
         batch = self._attach(end)
@@ -106,12 +122,18 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
         return plan_partitions({queue: batch[queue] for queue in batch if queue not in stale}, task_rows)
 
     def stop(self) -> None:
-        """Disconnect. The claims remain, and keep the messages for the next run."""
+        """Disconnect from the Store.
+
+        The query keeps its exclusive right to consume the queues, so their messages wait for its next run.
+        """
         if self._connection:
             self._connection.close()
 
     def _plan(self, last: Batch, max_rows: int | None) -> Batch | None:
-        """Return the batch that follows `last`, or None if there is nothing to record."""
+        """Plan the next micro-batch, or return None if no new offset needs to be recorded.
+
+        Unless the query is read-only, first remove the previous batch, `last`, from the queues.
+        """
         # A stale batch could look valid to the next run once the queue's new positions are reserved. So its queue is
         # left out of one offset, and starts over when Spark has recorded that.
         stale = self._stale_queues(last)
@@ -149,10 +171,10 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
             changed |= previous is not last.get(queue) or batch[queue].ends != previous.ends
         if not changed:
             return None
-        return {queue: self._cursors[queue].with_last_times(states[queue][0], each) for queue, each in batch.items()}
+        return {queue: self._cursors[queue].with_last_times(states[queue][0], span) for queue, span in batch.items()}
 
     def _ends_by_time(self, backlog: Batch, max_rows: int) -> dict[str, list[int]]:
-        """Return the ends of the earliest messages of a backlog."""
+        """Return where a batch of the `max_rows` earliest unread messages ends, by queue and priority level."""
         assert self._connection is not None  # noqa: S101 - `_attach` has connected
         lanes = {
             (queue, level.start): QueueLane(self._connection, queue, ranges.incarnation, level)
@@ -166,7 +188,11 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
         }
 
     def _warn_of_removal(self) -> None:
-        """Warn once. Spark does not tell a source whether its checkpoint is temporary."""
+        """Warn once that this query removes the messages that it reads from the queues.
+
+        This matters most for a query with a temporary checkpoint, but Spark does not tell a source whether that is the
+        case.
+        """
         self._warns_of_removal = False
         log.warning(
             "this query REMOVES the messages that it reads from %s, and keeps consumers out until you run "
@@ -176,7 +202,10 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
         )
 
     def _warn_of_order(self, backlog: Batch) -> None:
-        """Warn once, and before the first large backlog, at which rows would already be dropped."""
+        """Warn once that `maxRowsPerTrigger` can deliver rows out of order, so that a watermark drops them.
+
+        The warning is logged in advance, without waiting for a backlog that is large enough to lose rows.
+        """
         if self._warns_of_order and sum(len(ranges.levels) for ranges in backlog.values()) > 1:
             self._warns_of_order = False
             log.warning(
@@ -185,11 +214,14 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
             )
 
     def _stale_queues(self, batch: Batch) -> set[str]:
-        """Return the queues that a batch of an earlier run no longer describes."""
+        """Return the queues that were restored or created again since an earlier run planned this batch."""
         return {queue for queue, cursor in self._cursors.items() if queue in batch and cursor.stale == batch[queue]}
 
     def _attach(self, offset: Offset) -> Batch:
-        """Parse an offset. On first use, check it against the queues."""
+        """Return the queue positions of the batch that a streaming offset describes.
+
+        The first call also connects to the Store, and checks that the offset is still valid for its queues.
+        """
         if offset.get("version") != OFFSET_VERSION:
             raise OptionError(f"the checkpoint has offsets of version {offset.get('version')}: upgrade Forebay")
         if offset != self.initialOffset() and offset.get("readOnly", False) != self._read_only:
@@ -210,9 +242,11 @@ class StreamReader(RangeReader, DataSourceStreamReader, SupportsTriggerAvailable
 
     @contextmanager
     def _claimed(self, *, recorded: bool) -> Iterator[None]:
-        """Hold the claims during a block. They outlast it once the checkpoint has `recorded` an offset.
+        """Hold the exclusive right to consume the queues while the `with` block runs.
 
-        Until then the start can still fail, for example in another source, and no later run would know of them.
+        `recorded` says whether the checkpoint already has an offset. If so, the right is kept afterwards. If not, a
+        newly acquired right is released again. The query could still fail to start, for example in another source, and
+        no later run would then know the owner name that holds the queues.
         """
         with ExitStack() as releases:
             for cursor in () if self._read_only or self._has_claims else self._cursors.values():

@@ -1,11 +1,18 @@
 """Sizes the tasks of a batch from its rows and the executors' cores."""
 
 MIN_TASK_ROWS = 5000
-"""No task gets fewer rows only to occupy a core: starting it would take longer than its work."""
+"""Minimum rows per task when splitting only to occupy more cores.
+
+Starting a smaller task takes longer than its work.
+"""
 
 
 def rows_per_task(rows: int, cores: int, max_rows: int) -> int:
-    """Return the size, up to `max_rows`, at which the tasks of a batch keep all cores busy until its end."""
+    """Return how many rows each task of a batch should read, at most `max_rows`.
+
+    The size is chosen so that the number of tasks is a multiple of `cores`, which leaves no core idle at the end of the
+    batch. Tasks are not made smaller than `MIN_TASK_ROWS` for that purpose.
+    """
     needed = -(-rows // max_rows)
     full_waves = -(-needed // cores) * cores
     tasks = min(full_waves, rows // MIN_TASK_ROWS)

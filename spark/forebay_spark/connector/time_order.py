@@ -1,4 +1,8 @@
-"""Cuts a bounded batch at one time of receipt in all queues and priority levels, so that a watermark drops nothing."""
+"""Chooses where a size-limited batch ends, so that it has the earliest messages of all queues.
+
+All queues and priority levels then advance to the same receive time, so a watermark does not drop any of their rows as
+late.
+"""
 
 import heapq
 from collections.abc import Mapping
@@ -8,27 +12,36 @@ K = TypeVar("K")
 
 
 class Prefix(NamedTuple):
-    """The first rows of a lane."""
+    """The count and the end of the first few unread messages in one priority level of a queue."""
 
     rows: int = 0
     end: int = 0
-    """The position after the last of them."""
+    """The queue position that follows the last of these messages."""
     time: int = 0
-    """The time of receipt of the last of them, in microseconds since the epoch."""
+    """The time at which the Store received the last of these messages, in microseconds since the epoch."""
 
 
 class Lane(Protocol):
-    """Unread messages in the order of their positions, which is also that of their receipt."""
+    """The interface for looking ahead at the unread messages in one priority level of one queue.
+
+    The messages are in queue order, which is also the order of their receive times.
+    """
 
     def prefix(self, rows: int) -> Prefix:
-        """Describe that many messages, or all if there are fewer."""
+        """Return the count, end position and last receive time of the first `rows` unread messages.
+
+        If there are fewer messages, the result covers all of them.
+        """
 
 
 def cut_by_time(lanes: Mapping[K, Lane], max_rows: int) -> dict[K, Prefix]:
-    """Return each lane's part of the earliest `max_rows` messages.
+    """Select the earliest `max_rows` messages overall, and return the part of each lane that is selected.
 
-    Looking at a message can cost a call to a Store, so the lanes advance in large steps, which are then halved. The
-    lane whose step ends first can take it as long as a shorter step in every other lane would still fit into the batch.
+    A lane is one priority level of one queue. Looking up a message's receive time can take a call to a Store, so the
+    lanes advance by many messages at a time. The step size shrinks as the batch fills.
+
+    The lane whose next step ends at the earliest time advances first. Each other lane may have almost a whole step of
+    even earlier messages, so the step is taken only if those would still fit into the batch.
     """
     keys = list(lanes)
     taken = dict.fromkeys(keys, Prefix())

@@ -1,4 +1,4 @@
-"""What differs between the supported versions of PySpark."""
+"""Handles the differences between the supported versions of PySpark."""
 
 from typing import TYPE_CHECKING
 
@@ -16,12 +16,15 @@ __all__ = ["DataSourceStreamArrowWriter", "check_stream_reading", "check_stream_
 
 
 def check_stream_reading(source: str = "forebay.store", alternative: str = "use spark.read or the job archive") -> None:
-    """Raise `OptionError` if Spark does not tell a source which offset it has committed."""
+    """Raise `OptionError` if Spark is older than 4.2, which streaming reads require.
+
+    Older versions do not tell a data source which offset they have committed.
+    """
     _require((4, 2), f"readStream with {source}", alternative)
 
 
 def check_stream_writing() -> None:
-    """Raise `OptionError` if Spark has no Arrow writer for streams."""
+    """Raise `OptionError` if Spark is older than 4.1, and so lacks the Arrow writer for streaming queries."""
     _require((4, 1), "writeStream with forebay.store", "call write inside foreachBatch")
 
 

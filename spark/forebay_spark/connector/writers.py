@@ -22,7 +22,10 @@ WRITE_OPTIONS = ("address", "exchange", "queue", "preserveOrder")
 
 
 class _Publisher:
-    """The settings and the executor's side of both writers. A task is identified by its place in the job."""
+    """The options and the publishing code that the batch writer and the streaming writer share.
+
+    For deduplication, each task is identified by the ID of the write operation and its partition number.
+    """
 
     def __init__(self, options: SourceOptions, schema: StructType) -> None:
         self._endpoint = options.endpoint()
@@ -60,7 +63,7 @@ class BatchWriter(_Publisher, DataSourceArrowWriter):
         self._check_store()
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> WriterCommitMessage:
-        """Publish one partition, and wait until the Store has confirmed it."""
+        """Publish the rows of one DataFrame partition as messages, and wait until the Store has confirmed them."""
         return self._publish_partition(self._write_id, iterator)
 
 
@@ -71,7 +74,11 @@ class StreamWriter(_Publisher, DataSourceStreamArrowWriter):
         super().__init__(SourceOptions(options, "writeStream", WRITE_OPTIONS), schema)
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> WriterCommitMessage:
-        """Publish one partition. The query's ID comes from its checkpoint, so it is the same after a restart."""
+        """Publish the rows of one partition of a micro-batch.
+
+        Retries are deduplicated by the query's ID and the batch number. The ID is stored in the checkpoint, so this
+        also works after a restart.
+        """
         query, batch = map(_task().getLocalProperty, ("sql.streaming.queryId", "streaming.sql.batchId"))
         if batch == "0":  # Spark creates a writer for each batch, and later ones must outlast a failover
             self._check_store()

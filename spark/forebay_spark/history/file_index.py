@@ -1,4 +1,7 @@
-"""The files of a table by queue and series. An update costs what it adds and removes."""
+"""Indexes a Delta table's data files by queue and priority level.
+
+The index is updated incrementally, so the cost depends on the number of changed files, not on the size of the table.
+"""
 
 from bisect import bisect_left, insort
 from collections import defaultdict
@@ -10,7 +13,11 @@ from forebay_spark.history.pieces import Piece, PieceReader
 
 
 class SeriesPieces:
-    """The pieces of one series, in the order of their last positions."""
+    """An index of where the table stores the messages of one priority level of a queue.
+
+    Each item (a `Piece`) is a data file with the range of queue positions that it holds. The items are sorted by the
+    end of that range.
+    """
 
     def __init__(self) -> None:
         self._pieces: list[Piece] = []
@@ -19,20 +26,23 @@ class SeriesPieces:
         return len(self._pieces)
 
     def add(self, piece: Piece) -> None:
-        """Insert a piece."""
+        """Add one file's range of rows."""
         insort(self._pieces, piece, key=_order)
 
     def remove(self, piece: Piece) -> None:
-        """Remove a piece that was inserted."""
+        """Remove the entry for one data file's messages from this index. The entry must be in the index."""
         del self._pieces[bisect_left(self._pieces, _order(piece), key=_order)]
 
     def ending_after(self, position: int) -> list[Piece]:
-        """Return the pieces that have this position or a later one."""
+        """Return the per-file row ranges that contain this message position or a later one."""
         return self._pieces[bisect_left(self._pieces, (position + 1, ""), key=_order) :]
 
 
 class FileIndex:
-    """The files of one version, by their names in the log. They are divided into pieces when a query needs them."""
+    """An index of the data files in one version of a Delta table, by path and by queue.
+
+    Which priority levels a file contains is determined only when a query first needs to know.
+    """
 
     def __init__(self) -> None:
         self._files: dict[str, TableFile] = {}
@@ -41,7 +51,11 @@ class FileIndex:
         self._series: dict[str, dict[Series, SeriesPieces]] = defaultdict(dict)
 
     def update(self, files: Iterable[TableFile], paths: Collection[str] | None) -> None:
-        """Replace the files with some names, or all. One that stays keeps its pieces, since a file never changes."""
+        """Update the index so that, among `paths`, it has exactly the files in `files`.
+
+        If `paths` is None, `files` replaces the whole index. A file that stays in the index keeps its cached
+        information.
+        """
         live = {file.logged_path: file for file in files if file.queue}
         for path in list(self._files if paths is None else paths):
             if path in self._files and path not in live:
@@ -59,7 +73,11 @@ class FileIndex:
         return [file for file in self._files.values() if file.queue == queue]
 
     def series(self, queue: str, reader: PieceReader) -> Mapping[Series, SeriesPieces]:
-        """Return the pieces of a queue. Raises as `reader` does."""
+        """Return which data files hold a queue's messages, for each priority level of the queue.
+
+        A queue that was restored or recreated has separate results for each of its incarnations. `reader` examines the
+        files that are not indexed yet, and its errors propagate.
+        """
         series, undivided = self._series[queue], self._undivided[queue]
         for path, file in list(undivided.items()):
             self._pieces[path] = reader.pieces(file)

@@ -1,4 +1,7 @@
-"""Looks up the times of receipt in the unread part of a series, to bound a batch."""
+"""Looks up the receive times of the unread messages in one priority level of a queue.
+
+The planner uses them to choose where a size-limited batch ends.
+"""
 
 import heapq
 from collections.abc import Iterator, Sequence
@@ -11,13 +14,17 @@ from forebay_spark.connector.time_order import Lane, Prefix
 from forebay_spark.history.pieces import ORDER_SCHEMA, Piece, PieceReader
 
 Rows = NDArray[np.int64]
-"""Positions in its first row, and their times in the second."""
+"""An array of shape (2, N) with the positions of N messages, and their receive times."""
 
 _UNOPENED = -1
 
 
 class TableLane:
-    """The rows of some pieces, followed by those that are still in the queue. It reads only as far as it is asked."""
+    """Looks ahead at the messages that a query has not read yet in one priority level of a queue.
+
+    The archived messages in the table come first, followed by those still in the queue. They are loaded only when
+    needed.
+    """
 
     def __init__(
         self, reader: PieceReader, pieces: Sequence[Piece], positions: range, since: int | None, tail: Lane | None
@@ -27,7 +34,10 @@ class TableLane:
         self._tail = tail
 
     def prefix(self, rows: int) -> Prefix:
-        """Describe the first rows. Raises `ForebayError` or `OSError`."""
+        """Return the row count, end position and last receive time of the first `rows` messages.
+
+        Raises `ForebayError` or `OSError`.
+        """
         chunks = [self._rows]
         count = self._rows.shape[1]
         while count < rows and (chunk := next(self._chunks, None)) is not None:
@@ -44,15 +54,19 @@ class TableLane:
 
 
 def stored_rows(reader: PieceReader, pieces: Sequence[Piece], positions: range, since: int | None) -> Iterator[Rows]:
-    """Yield rows by position. Files of different event dates interleave, and another engine may have sorted them."""
+    """Yield the queue positions and receive times of the rows in several files, sorted by position.
+
+    The rows must be merged and sorted here. Files of different event dates can have interleaved positions, and another
+    Delta writer may have reordered the rows within a file.
+    """
     unread = [(piece.positions.start, index, _UNOPENED) for index, piece in enumerate(pieces)]
     heapq.heapify(unread)
     pending: Rows = np.empty((2, 0), np.int64)
     while unread:
         _, index, group = heapq.heappop(unread)
         if group == _UNOPENED:
-            for first, each in reader.row_groups(pieces[index], positions):
-                heapq.heappush(unread, (first, index, each))
+            for first, number in reader.row_groups(pieces[index], positions):
+                heapq.heappush(unread, (first, index, number))
         else:
             batches = reader.read(pieces[index], positions, since, ORDER_SCHEMA, [group])
             pending = np.hstack([pending, *map(_as_rows, batches)])

@@ -1,6 +1,7 @@
-"""Notices a restore that has replaced messages which a query had read ahead of the archive.
+"""Detects that restoring a Store has replaced messages that a query read directly from that Store.
 
-A Store takes a volume snapshot for a crash, and the archive has lost nothing, so only the query can know.
+Only the streaming query can notice this. To the Store, a restore from a volume snapshot looks like a crash. The archive
+job sees nothing wrong either, because it had not archived those messages yet.
 """
 
 from collections.abc import Callable
@@ -16,7 +17,13 @@ _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
 
 class LastMessages:
-    """Records and verifies the last message of each series. Methods raise `ForebayError` and `OSError`."""
+    """Detects that a restore of a Store has replaced messages that a streaming query has already read.
+
+    It records the receive time of the last message read from each priority level of each queue. With the next batch, it
+    checks that the message at that position still has that time.
+
+    Methods raise `ForebayError` and `OSError`.
+    """
 
     def __init__(self, snapshot: Snapshot, tails: Tails, refresh: Callable[[], bool]) -> None:
         self._snapshot = snapshot
@@ -24,12 +31,16 @@ class LastMessages:
         self._refresh = refresh
 
     def advance(self, start: Offset, end: Offset) -> dict[Series, int]:
-        """Return the `last_times` of a batch, after verifying those of the series that it continues."""
+        """Return the receive time of the last message read in each priority level, for the offset `end`.
+
+        Only messages that are not archived yet are included. Raises `ArchiveError` if a time in the offset `start` no
+        longer matches, which means that the queue was restored.
+        """
         times = dict(start.last_times)
         for series, span in end.spans_after(start).items():
             recorded = times.pop(series, None)
             archived = self._archived(series)
-            # In this order, a restore between the two looks is noticed now, and a later one by the next batch.
+            # In this order, a restore between the two lookups is noticed now, and a later one by the next batch.
             if archived and span.stop > archived.end and (time := self._time_at(series, span.stop - 1)):
                 times[series] = time
             if recorded and self._time_at(series, span.start - 1) not in (None, recorded):

@@ -1,7 +1,11 @@
-"""How far a query has read, in terms of the messages' own identity.
+"""Defines the streaming offsets of `forebay.table`, which record how far a query has read.
 
-Merges, backfills and deletions replace files, and a vacuum removes versions, so an offset names neither. The archive
-appends each series in the order of its positions, and nothing changes a row's series or position afterwards.
+An offset holds a message position for each priority level of each queue. A queue that was restored or recreated counts
+as a separate queue.
+
+Offsets do not refer to files or table versions, because merges, backfills and deletions replace files, and a vacuum
+removes versions. Positions are stable: the archive job appends each priority level in position order, and a row's queue
+and position never change.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -15,47 +19,74 @@ from forebay_spark.errors import OptionError
 VERSION = 1
 
 _Ends = dict[str, dict[str, list[int]]]
-"""The exclusive ends of ranges, by queue and origin. Each implies its level."""
+"""Maps a queue name, and then the queue's incarnation ID, to a list of exclusive end positions.
+
+The priority level is not stored, because it is encoded in each position.
+"""
 
 
 class Series(NamedTuple):
-    """One priority level of one incarnation of a queue."""
+    """One priority level of one queue, within one incarnation: a restored or recreated queue starts a new series."""
 
     queue: str
     origin: str
-    """The incarnation, which unlike a Store's name never changes. For rows without one, `@` and the Store's name."""
+    """The queue's incarnation ID, which distinguishes it from other queues of the same name.
+
+    It is used instead of the Store's name, because a Store can be renamed. For rows that have no incarnation ID, this
+    is `@` followed by the Store's name.
+    """
     level: int
 
     @property
     def first_position(self) -> int:
-        """The lowest position that a message can have."""
+        """The lowest queue position that a message of this priority level can have."""
         return self.level << LEVEL_BITS
 
 
 @dataclass(frozen=True)
 class Offset:
-    """The end of a batch."""
+    """The streaming offset at the end of a batch: how far each priority level of each queue has been read."""
 
     ends: Mapping[Series, int] = field(default_factory=dict)
-    """The position after the last one that was read, for each series that has been read."""
+    """Where the query continues reading: the next message position in each priority level of each queue.
+
+    Levels from which nothing was read yet are absent.
+    """
     since: int | None = None
-    """The time at which the query began to read. A repeated batch must select the same rows."""
+    """The earliest receive time that the query reads, in microseconds.
+
+    It is stored so that a repeated batch selects the same rows.
+    """
     cuts: Mapping[Series, Sequence[int]] = field(default_factory=dict, compare=False)
-    """The positions between the batch's tasks. A sink recognizes a repeated task only if it has the same rows."""
+    """The message positions at which the batch is split into Spark tasks.
+
+    They are stored so that a repeated batch is split in the same way. A sink can deduplicate a repeated task only if it
+    has the same rows.
+    """
     last_times: Mapping[Series, int] = field(default_factory=dict, compare=False)
-    """The time of receipt of the message before each end that was ahead of the archive. A restore can replace it."""
+    """The receive time of the last message read in each priority level, if it was not archived yet.
+
+    Such a message was read directly from a Store. If the message at that position later has a different time, the queue
+    was restored.
+    """
 
     def end_of(self, series: Series) -> int:
-        """Return the position at which a series continues."""
+        """Return the position of the next message to read in `series`, which is one priority level of a queue."""
         return self.ends.get(series, series.first_position)
 
     def spans_after(self, start: "Offset") -> dict[Series, range]:
-        """Return the positions between an earlier offset and this one."""
+        """Return the message positions between the offset `start` and this one, by queue and priority level.
+
+        Levels without new positions are left out.
+        """
         spans = {series: range(start.end_of(series), end) for series, end in sorted(self.ends.items())}
         return {series: positions for series, positions in spans.items() if positions}
 
     def task_ranges(self, series: Series, span: range) -> list[range]:
-        """Divide the positions that the batch has in a series among its tasks."""
+        """Split `span`, a range of message positions in one priority level of a queue, into one range per task.
+
+        The split points were chosen when the batch was planned, and are stored in this offset.
+        """
         cuts = (cut for cut in self.cuts.get(series, ()) if span.start < cut < span.stop)
         return [range(start, stop) for start, stop in pairwise([span.start, *cuts, span.stop])]
 
@@ -63,12 +94,12 @@ class Offset:
         """Return the form that is stored in checkpoints."""
         ends = _nested({series: [end] for series, end in self.ends.items()})
         last_times = [[*series, time] for series, time in sorted(self.last_times.items())]
-        optional = {name: each for name, each in (("cuts", _nested(self.cuts)), ("lastTimes", last_times)) if each}
+        optional = {name: value for name, value in (("cuts", _nested(self.cuts)), ("lastTimes", last_times)) if value}
         return {"tableOffset": VERSION, "since": self.since, "ends": ends, **optional}
 
     @classmethod
     def from_json(cls, value: Mapping[str, Any]) -> Self:
-        """Parse the result of `to_json`. Raises `OptionError`."""
+        """Parse a streaming offset that `to_json` has written to a Spark checkpoint. Raises `OptionError`."""
         if "tableOffset" not in value:
             raise OptionError("the checkpoint was not written by forebay.table: use a new checkpoint")
         if value["tableOffset"] != VERSION:

@@ -1,4 +1,7 @@
-"""Finds and reads the rows that one series has in one file, whichever engine wrote it."""
+"""Finds and reads the rows that belong to one priority level of a queue in a data file.
+
+This also works for files that another Delta writer has written.
+"""
 
 from collections.abc import Iterator, Sequence
 from contextlib import AbstractContextManager
@@ -20,30 +23,39 @@ ORDER_SCHEMA = pa.schema(map(TABLE_SCHEMA.field, ("position", "timestamp")))
 _IDENTITY_SCHEMA = pa.schema([*ORDER_SCHEMA, *map(TABLE_SCHEMA.field, ("store", "incarnation"))])
 _NAMED_ORIGIN = "@"
 _STATISTICS_PRECISION = 1000
-"""Delta truncates the bounds of times to milliseconds."""
+"""Precision of the time bounds in Delta's statistics, in microseconds. Delta truncates them to milliseconds."""
 
 
 class Piece(NamedTuple):
-    """The rows of a series in a file. Other pieces can have positions between them."""
+    """Describes the rows of one data file that belong to one priority level of a queue.
+
+    Their positions need not be contiguous: positions between them may be in other files.
+    """
 
     file: TableFile
     series: Series
     positions: range
     rows: int
     last_time: int
-    """No row was received later, in microseconds since the epoch."""
+    """No message in this range of rows was received later than this time, in microseconds since the epoch."""
     is_whole_file: bool
 
 
 class PieceReader:
-    """Reads files. Its methods raise `ArchiveError` and `OSError`, which is `FileNotFoundError` after a vacuum."""
+    """Reads the rows of one priority level of a queue from the data files of a Delta table.
+
+    Methods raise `ArchiveError` and `OSError`. If a vacuum has deleted a file, the error is `FileNotFoundError`.
+    """
 
     def __init__(self, files: ArrowFiles) -> None:
         self._files = files
         self._file_system = files.open()
 
     def pieces(self, file: TableFile) -> list[Piece]:
-        """Divide a file by series. It is opened only if its statistics leave a doubt."""
+        """Return a file's row ranges, one for each queue incarnation and priority level.
+
+        The file is opened only if its statistics are not enough.
+        """
         if file.rows and file.positions and file.times:
             level = file.positions[0] >> LEVEL_BITS
             has_one_level = level >= 0 and level == file.positions[-1] >> LEVEL_BITS
@@ -54,14 +66,18 @@ class PieceReader:
         return self._scan(file)
 
     def row_groups(self, piece: Piece, positions: range) -> list[tuple[int, int]]:
-        """Return the lowest position and the index of each row group that can have some of the positions."""
+        """Return (lowest position, index) for each row group of the file that may contain `positions`."""
         with self._open(piece.file) as parquet:
             return list(_row_groups(parquet, overlap(piece.positions, positions)))
 
     def read(
         self, piece: Piece, positions: range, since: int | None, schema: pa.Schema, groups: Sequence[int] | None = None
     ) -> Iterator[pa.RecordBatch]:
-        """Yield the rows in a range. They have the columns of `schema` and `position`, and may have more."""
+        """Yield the rows of `piece` (one priority level in one file) whose positions are in `positions`.
+
+        If `since` is given, rows that were received before that time are skipped. The result has at least the columns
+        of `schema` and the column `position`.
+        """
         needed = ["position"] if since is None else ["position", "timestamp"]
         if not piece.is_whole_file:
             needed += ["store", "incarnation"]
@@ -84,7 +100,10 @@ class PieceReader:
         return open_parquet(self._files, self._file_system, file.location)
 
     def _converted_origin(self, file: TableFile) -> str:
-        """Return the origin of a file that comes from a Parquet archive, and an empty string for any other."""
+        """Return a placeholder for the queue's incarnation ID if the file has no columns that identify it.
+
+        That is the case for files from a converted Parquet archive. For any other file, return "".
+        """
         with self._open(file) as parquet:
             return "" if {"store", "incarnation"} & set(parquet.schema_arrow.names) else _NAMED_ORIGIN
 
@@ -101,16 +120,16 @@ class PieceReader:
                 }
                 # A row that the table's owner has inserted without a position is no message.
                 messages = pa.table(columns).filter(pc.greater_equal(rows["position"], 0))
-                for each in messages.group_by(["origin", "level"], use_threads=False).aggregate(figures).to_pylist():
-                    series = Series(file.queue, each["origin"], each["level"])
-                    positions = range(each["position_min"], each["position_max"] + 1)
-                    piece = Piece(file, series, positions, each["position_count"], each["time_max"], False)
+                for group in messages.group_by(["origin", "level"], use_threads=False).aggregate(figures).to_pylist():
+                    series = Series(file.queue, group["origin"], group["level"])
+                    positions = range(group["position_min"], group["position_max"] + 1)
+                    piece = Piece(file, series, positions, group["position_count"], group["time_max"], False)
                     found[series] = _combined(found[series], piece) if series in found else piece
         return list(found.values())
 
 
 def received_since(rows: pa.RecordBatch, since: int) -> pa.Array:
-    """Return which rows were received at a time or later."""
+    """Return a mask of the rows that were received at the time `since` or later."""
     return pc.greater_equal(rows["timestamp"], pa.scalar(since, TIMESTAMP))
 
 

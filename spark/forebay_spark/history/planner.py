@@ -34,27 +34,27 @@ T = TypeVar("T")
 
 
 class _Unread(NamedTuple):
-    """What follows an offset in one series."""
+    """The unread messages of one priority level of a queue, both in the table and still in the queue."""
 
     stored: range
-    """The positions to look for in `pieces`."""
+    """The range of unread queue positions to look up in the table's files, rather than in the live queue."""
     pieces: list[Piece]
     tail: Tail | None
     end: int
 
     def rows_from(self, start: int) -> int:
-        """Return about how many rows follow a position."""
+        """Estimate the number of unread messages at or after the queue position `start`."""
         positions = range(start, self.end)
         queued = len(overlap(self.tail.positions, positions)) if self.tail else 0
         return queued + sum(estimate_rows(piece, positions) for piece in self.pieces)
 
     @property
     def most_rows(self) -> int:
-        """A number of rows that is not exceeded."""
+        """An upper bound of the number of unread rows."""
         return (len(self.tail.positions) if self.tail else 0) + sum(piece.rows for piece in self.pieces)
 
     def before(self, end: int) -> "_Unread":
-        """Return the part that precedes a position."""
+        """Return the unread messages before the position `end`."""
         stored = overlap(self.stored, range(end))
         queued = overlap(self.tail.positions, range(end)) if self.tail else None
         tail = self.tail._replace(positions=queued) if self.tail and queued else None
@@ -62,7 +62,7 @@ class _Unread(NamedTuple):
 
 
 class _Span(NamedTuple):
-    """Where a batch's positions in one series are now."""
+    """A batch's positions in one priority level of a queue, split into those in the table and those still queued."""
 
     stored: range
     pieces: list[Piece]
@@ -71,11 +71,14 @@ class _Span(NamedTuple):
 
 
 class _MovedError(Exception):
-    """The archive has committed messages while their times were looked up in the queue."""
+    """The archive job moved messages from a queue into the table while the planner was looking them up."""
 
 
 class Planner:
-    """The driver's side of a query. The constructor and the methods raise `ForebayError` and `OSError`."""
+    """Plans the batches and tasks of a query on the driver.
+
+    The constructor and methods raise `ForebayError` and `OSError`.
+    """
 
     def __init__(self, settings: Settings, schema: pa.Schema, tails: Tails) -> None:
         self._settings = settings
@@ -87,9 +90,12 @@ class Planner:
         self._last_messages = LastMessages(self._snapshot, tails, self._refresh)
         self._observed: dict[Series, Tail] = {}
         self.lag = 0
-        """About how many messages follow the last batch."""
+        """Approximate number of messages that the query still has to read after the last planned batch."""
         self.awaited: Frontier | None = None
-        """The source whose archive some of them wait for."""
+        """How far the slowest queue is archived, if the streaming query is waiting for that queue.
+
+        It is None if the query is not holding back any messages.
+        """
         check_queues(settings.root, settings.queues, self._known_queues)
         if settings.stores:
             names = {store for queue in self._queues() for store in self._snapshot.record(queue)}
@@ -98,11 +104,14 @@ class Planner:
         self._check_table()
 
     def available(self, start: Offset) -> Mapping[Series, int]:
-        """Return the present end of each series that has unread messages."""
-        return {series: each.end for series, each in self._latest(lambda: self._unread(start, None)).items()}
+        """Return the current end position of each priority level of a queue that has unread messages after `start`."""
+        return {series: part.end for series, part in self._latest(lambda: self._unread(start, None)).items()}
 
     def next_offset(self, start: Offset, max_rows: int | None, limits: Mapping[Series, int] | None) -> Offset:
-        """Return the end of the batch that follows `start`. With `limits`, it stays within these ends."""
+        """Plan the batch that follows the offset `start`, and return its end offset.
+
+        If `limits` is given, the batch does not go beyond those positions.
+        """
 
         def plan() -> Offset:
             unread = self._unread(start, limits)
@@ -110,18 +119,21 @@ class Planner:
             if frontiers and self._refresh():
                 unread = self._unread(start, limits)
             ready = self._ready(unread, frontiers, start.since)
-            ends = {series: each.end for series, each in ready.items()}
-            if max_rows and sum(each.most_rows for each in ready.values()) > max_rows:
+            ends = {series: part.end for series, part in ready.items()}
+            if max_rows and sum(part.most_rows for part in ready.values()) > max_rows:
                 ends = self._bounded_ends(ready, start.since, max_rows)
             end = Offset({**start.ends, **ends}, start.since)
-            self.lag = sum(each.rows_from(end.end_of(series)) for series, each in unread.items())
+            self.lag = sum(part.rows_from(end.end_of(series)) for series, part in unread.items())
             last_times = self._last_messages.advance(start, end)
             return replace(end, cuts=self._cuts(self._locate(start, end)), last_times=last_times)
 
         return self._latest(plan)
 
     def are_queues_unchanged(self, start: Offset) -> bool:
-        """Return whether the Stores prove that no known queue has a new message. This does not access the table."""
+        """Return True if the Stores confirm that the query's queues have no new messages.
+
+        This check does not reload the Delta table, so it covers only the queues that are already known.
+        """
         archived = {series for queue in self._queues() for series in archived_series(self._snapshot, queue)}
         if self.lag or not archived <= self._observed.keys():
             return False
@@ -131,7 +143,10 @@ class Planner:
             return False
 
     def tasks(self, start: Offset, end: Offset) -> list[Task]:
-        """Return the tasks of a batch. They read the latest version, so a repeated batch has no deleted row."""
+        """Return the Spark tasks that read the batch between two offsets.
+
+        They read the table's latest version, so a repeated batch omits rows that were deleted meanwhile.
+        """
         return [
             self._task(series, span, positions, end.since)
             for series, span in self._latest(lambda: self._locate(start, end)).items()
@@ -139,7 +154,10 @@ class Planner:
         ]
 
     def _latest(self, plan: Callable[[], T]) -> T:
-        """Plan with the latest version, and again if what that relies on has moved meanwhile."""
+        """Load the table's latest version, and return the result of calling `plan`.
+
+        `plan` is called again if, while it ran, messages moved from a queue to the table or a file was replaced.
+        """
         self._refresh()
         while True:
             try:
@@ -195,28 +213,37 @@ class Planner:
         return unread
 
     def _frontiers(self) -> list[Frontier]:
-        """Return the frontiers of the sources that are read only from the table, unless there is a single series."""
+        """Return the receive time up to which each queue is archived, for queues that can delay the query.
+
+        Queues that the query also reads directly from their Store are left out. The list is empty if there is only one
+        queue with one priority level, since nothing can then be read out of order.
+        """
         wanted = self._settings.queues
-        frontiers = [each for each in self._snapshot.frontiers() if not wanted or each.queue in wanted]
+        frontiers = [front for front in self._snapshot.frontiers() if not wanted or front.queue in wanted]
         # A Store that was archived, and is missing from the record, has another name now.
         frontiers = [
-            each for each in frontiers if not each.complete_until or each.store in self._snapshot.record(each.queue)
+            front
+            for front in frontiers
+            if not front.complete_until or front.store in self._snapshot.record(front.queue)
         ]
         if len(frontiers) == 1 and len(archived_series(self._snapshot, frontiers[0].queue)) == 1:
             return []
-        return [each for each in frontiers if each.store not in self._settings.stores]
+        return [front for front in frontiers if front.store not in self._settings.stores]
 
     def _ready(
         self, unread: Mapping[Series, _Unread], frontiers: list[Frontier], since: int | None
     ) -> dict[Series, _Unread]:
-        """Return the messages that no earlier message can still follow."""
+        """Return the part of the unread messages that the query may read now.
+
+        A message must wait while any queue may still archive a message with an earlier receive time.
+        """
         self.awaited = None
         if not (horizon := self._horizons.find(frontiers)):
             return dict(unread)
         ready = {}
-        for series, each in unread.items():
-            held = self._first_within(series, each, horizon.times, since)
-            part = each if held is None else each.before(held)
+        for series, backlog in unread.items():
+            held = self._first_within(series, backlog, horizon.times, since)
+            part = backlog if held is None else backlog.before(held)
             if part.pieces or part.tail:
                 ready[series] = part
             if held is not None:
@@ -226,7 +253,7 @@ class Planner:
         return ready
 
     def _first_within(self, series: Series, unread: _Unread, times: range, since: int | None) -> int | None:
-        """Return the first unread position whose message was received at one of these times."""
+        """Return the first unread position whose message was received within `times`, or None."""
         first = max(times.start, since or 0)
         pieces = select_pieces(unread.pieces, unread.stored, first)
         for positions, received in stored_rows(self._snapshot.reader, pieces, unread.stored, first):
@@ -239,10 +266,10 @@ class Planner:
         return queued[count] if count < len(queued) and lane.prefix(count + 1).time in times else None
 
     def _bounded_ends(self, unread: Mapping[Series, _Unread], since: int | None, max_rows: int) -> dict[Series, int]:
-        tails = {series: self._tails.lane(series, each.tail) for series, each in unread.items() if each.tail}
+        tails = {series: self._tails.lane(series, part.tail) for series, part in unread.items() if part.tail}
         lanes = {
-            series: TableLane(self._snapshot.reader, each.pieces, each.stored, since, tails.get(series))
-            for series, each in unread.items()
+            series: TableLane(self._snapshot.reader, part.pieces, part.stored, since, tails.get(series))
+            for series, part in unread.items()
         }
         taken = cut_by_time(lanes, max_rows)
         if any(lane.met_empty_position for lane in tails.values()) and self._refresh():

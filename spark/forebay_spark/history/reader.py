@@ -24,16 +24,22 @@ log = logging.getLogger(__name__)
 Json = dict[str, Any]
 
 IDLE_SECONDS = 0.2
-"""Time between two looks that find nothing. By default, Spark would look every 10 ms."""
+"""Seconds between polls while there are no new rows. By default, Spark would poll every 10 ms."""
 MAX_IDLE_SECONDS = 3.0
-"""Object storage bills each request, so the time between two looks at a table there grows up to this."""
+"""Maximum seconds between polls of a table in object storage, which bills each request."""
 BACKOFF_FACTOR = 1.5
 WAITING_FACTOR = 5
-"""A look at rows that must wait also reads their files, so it is repeated less often."""
+"""Multiplier of the polling interval while the query waits for a queue whose archiving lags behind.
+
+Such a poll costs more than an idle one, because it also reads data files.
+"""
 
 
 class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
-    """Reads a table's messages in micro-batches. It changes nothing, so all of its state is in the offsets."""
+    """The Spark streaming reader that reads the messages of a Delta archive in micro-batches.
+
+    It does not modify the table or the queues. Its progress is stored only in Spark's offsets.
+    """
 
     def __init__(self, options: Mapping[str, str], schema: StructType, cores: int = 1) -> None:
         self._settings = Settings.parse(options, cores)
@@ -47,15 +53,18 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         self._table_pause = IDLE_SECONDS
 
     def initialOffset(self) -> Json:
-        """Return a constant: Spark asks again if it has to repeat the first batch."""
+        """Return the offset before the first batch.
+
+        It is always the same, because Spark asks for it again if it has to repeat the first batch.
+        """
         return Offset().to_json()
 
     def getDefaultReadLimit(self) -> ReadLimit:
-        """Return the row limit of a trigger."""
+        """Return the maximum number of rows per micro-batch, as a Spark `ReadLimit`."""
         return ReadMaxRows(self._settings.max_rows) if self._settings.max_rows else ReadAllAvailable()
 
     def prepareForTriggerAvailableNow(self) -> None:
-        """Read no further than the messages that exist at the start."""
+        """Make the query stop after the messages that exist when it starts, for the trigger `availableNow`."""
         self._available_now = True
 
     def latestOffset(self, start: Json, limit: ReadLimit) -> Json:
@@ -86,14 +95,20 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
         return end.to_json()
 
     def reportLatestOffset(self) -> Json | None:
-        """Return the figures that the query's progress shows as the source's `latestOffset`."""
+        """Return the number of unread messages, and the queue whose archive the query is waiting for, if any.
+
+        Spark shows them as `latestOffset` in the query's progress report.
+        """
         if not self._opened:
             return None
         awaited = self._opened.awaited
         return {"lag": self._opened.lag, **({"waitingFor": f"{awaited.store}/{awaited.queue}"} if awaited else {})}
 
     def partitions(self, start: Json, end: Json) -> Sequence[InputPartition]:
-        """Plan the tasks of a batch. Spark also runs batches without data, for its state."""
+        """Return the partitions that read the micro-batch between two offsets.
+
+        There are none if the offsets are equal. Spark runs such empty batches to update the state of a stateful query.
+        """
         self._table_pause = IDLE_SECONDS  # also if another source has the data, which a long pause would delay
         self._next_look = min(self._next_look, time.monotonic() + IDLE_SECONDS * WAITING_FACTOR)
         self._next_table_look = 0.0
@@ -105,18 +120,22 @@ class TableReader(DataSourceStreamReader, SupportsTriggerAvailableNow):
             yield from partition.read(self._schema)
 
     def stop(self) -> None:
-        """Disconnect."""
+        """Close the connections to the Stores."""
         self._tails.close()
 
     def _back_off(self, pause: float) -> None:
-        """Schedule the look after one that found nothing. Stores are always asked again after `pause`."""
+        """Schedule the next check for new messages, after a check that found none.
+
+        Stores and local tables are checked again after `pause` seconds. A table that is not local is checked at growing
+        intervals.
+        """
         now = time.monotonic()
         self._next_look = now + pause
         if self._settings.root.is_local:
             return
         if self._settings.stores:
             self._next_table_look = now + self._table_pause
-        else:  # skipping a look instead would make `processAllAvailable` return too early
+        else:  # skipping a poll instead would make `processAllAvailable` return too early
             self._next_look = now + max(pause, self._table_pause)
         self._table_pause = min(self._table_pause * BACKOFF_FACTOR, MAX_IDLE_SECONDS)
 

@@ -25,26 +25,33 @@ _NAMES = (
 
 @dataclass(frozen=True)
 class Settings:
-    """What a query reads, and in which portions."""
+    """The parsed options of a streaming query on the data source `forebay.table`.
+
+    They select what to read from the archive, and limit the sizes of micro-batches and tasks.
+    """
 
     root: Location
     queues: list[str]
-    """Empty for all, also those that are added later."""
+    """The queues to read. Empty means all, including those that are added later."""
     columns: list[str]
-    """Empty for all but the optional ones."""
+    """The columns to read. Empty means all but the optional ones."""
     optional_columns: list[str]
     since: int | None
-    """The first time of receipt, in microseconds since the epoch."""
+    """The earliest receive time to read, in microseconds since the epoch."""
     stores: dict[str, StoreEndpoint]
-    """The Stores whose queues are read ahead of the archive, by name."""
+    """The Stores, by name, from whose queues the query also reads messages that are not archived yet."""
     max_rows: int | None
     partition_rows: int
     cores: int
     max_archive_delay: timedelta
-    """How long newer rows wait for a queue whose archive is overdue."""
+    """How long the query waits for a queue whose archive job is overdue, before it reads newer rows."""
 
     def with_store_names(self, names: Collection[str]) -> Self:
-        """Give a single address without a name that of the table's Store, if there is only one."""
+        """Return the settings with a name filled in for a Store that the user gave without one.
+
+        `names` lists the Stores that the table has archived. The name is filled in only if both the options and the
+        table have exactly one Store.
+        """
         if list(self.stores) == [DEFAULT_STORE] and len(names) == 1:
             return replace(self, stores=dict.fromkeys(names, self.stores[DEFAULT_STORE]))
         return self
@@ -85,4 +92,4 @@ def _stores(options: SourceOptions) -> dict[str, StoreEndpoint]:
         endpoints = resolve_stores(stores, options.get("tls", parse_names, []))
     except OptionError as error:
         raise OptionError(f"the options store and tls list values as archive takes them: {error}") from None
-    return {name: replace(each, retry_seconds=options.retry_seconds()) for name, each in endpoints.items()}
+    return {name: replace(store, retry_seconds=options.retry_seconds()) for name, store in endpoints.items()}

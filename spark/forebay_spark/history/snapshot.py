@@ -1,4 +1,4 @@
-"""The latest version of a table, arranged by series."""
+"""Loads the latest version of a Delta archive, and indexes its files by queue and priority level."""
 
 import json
 from collections.abc import Collection, Iterable
@@ -25,12 +25,15 @@ from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ArrowFiles, Storage, arrow_files, delta_location, open_storage
 
 MAX_FOLLOWED_VERSIONS = 100
-"""More new versions than this take longer to read than the list of all files."""
+"""Maximum number of new versions to apply one by one. Beyond that, listing all files is faster."""
 
 
 @dataclass(frozen=True)
 class TableAccess:
-    """How to reach a table. Tasks get it from the driver, whose environment has the credentials."""
+    """The location of a Delta table, with the storage credentials needed to read it.
+
+    The driver takes the credentials from its environment, and passes them to the tasks in this object.
+    """
 
     root: Location
     uri: str
@@ -39,12 +42,18 @@ class TableAccess:
 
     @classmethod
     def of(cls, root: Location) -> Self:
-        """Return the access with current credentials. Raises `OptionError` or `StorageError`."""
+        """Return a `TableAccess` for the table at `root`, with current credentials.
+
+        Raises `OptionError` or `StorageError`.
+        """
         return cls(root, *delta_location(root), arrow_files(root))
 
 
 class _Commit(NamedTuple):
-    """The file of a version in the log. Its size and time are None if it is missing."""
+    """Identifies a commit file in the Delta log by its version, size and modification time.
+
+    The size and time are None if the file does not exist.
+    """
 
     version: int
     size: int | None
@@ -52,7 +61,10 @@ class _Commit(NamedTuple):
 
 
 class Snapshot:
-    """One version at a time. Methods raise `ForebayError` and `OSError`."""
+    """The loaded version of an archive's Delta table, which can be refreshed.
+
+    Methods raise `ForebayError` and `OSError`.
+    """
 
     def __init__(self, access: TableAccess) -> None:
         self._index: FileIndex | None = None
@@ -62,11 +74,14 @@ class Snapshot:
 
     @property
     def schema(self) -> pa.Schema:
-        """All columns."""
+        """The Arrow schema of all of the table's columns."""
         return table_schema(self.table)
 
     def refresh(self, access: TableAccess) -> bool:
-        """Load the latest version, and return whether it is another. This needs the driver."""
+        """Load the latest version of the Delta table, and return whether it differs from the one loaded before.
+
+        This works only on the Spark driver.
+        """
         before = self._commit
         has_advanced = self._advance(access)
         if not has_advanced:
@@ -84,28 +99,38 @@ class Snapshot:
         return self._commit != before
 
     def series(self, queue: str) -> Collection[Series]:
-        """Return the series that have rows in a queue."""
+        """Return each combination of incarnation and priority level for which the table has rows of a queue."""
         return self._files().series(queue, self.reader).keys()
 
     def pieces(self, series: Series, positions: range, since: int | None) -> list[Piece]:
-        """Return the pieces that can have rows in a range, in the order of their first positions."""
+        """Return the per-file row ranges that can contain these positions, ordered by their first positions."""
         pieces = self._files().series(series.queue, self.reader).get(series)
         return select_pieces(pieces.ending_after(positions.start), positions, since) if pieces else []
 
     def search(self, series: Series, positions: range, since: int | None) -> list[Piece]:
-        """Like `pieces`, for a single look: it examines only the files that can have the positions."""
+        """Find the data files that may have these positions of a queue, and return the matching part of each.
+
+        A file is not examined if its statistics rule out `positions`. For a single lookup this is cheaper than
+        `pieces`, which indexes all files of the queue.
+        """
         files = self._files().of_queue(series.queue)
         near = (file for file in files if file.positions is None or overlap(file.positions, positions))
         pieces = (piece for file in near for piece in self.reader.pieces(file) if piece.series == series)
         return select_pieces(pieces, positions, since)
 
     def archived_queues(self) -> set[str]:
-        """Return the queues that the archive has opened, also those without rows. This needs the driver."""
+        """Return the names of all queues that are archived in this table, even those that have no rows yet.
+
+        This works only on the Spark driver.
+        """
         root = self.access.root
         return {*self._files().queues(), *self._storage.prefixes(root / WORK)}
 
     def record(self, queue: str) -> Record:
-        """Return how far the archive has read a queue in each Store. This needs the driver."""
+        """Return how far a queue is archived, for each Store that has a queue of this name.
+
+        This works only on the Spark driver.
+        """
         if queue not in self._records:
             root = self.access.root
             with delta_errors(f"read the table {root}"):
@@ -114,18 +139,24 @@ class Snapshot:
         return self._records[queue]
 
     def frontiers(self) -> list[Frontier]:
-        """Return the present frontiers, which hold for the versions that are loaded later. This needs the driver."""
+        """Return the receive time up to which each queue is archived. This works only on the driver.
+
+        Any table version that is loaded after this call has all messages up to those times.
+        """
         return list(read_frontiers(self._storage, self.access.root))
 
     def replay_marks(self) -> ReplayMarks:
-        """Return the marks of the table's own replays. This needs the driver."""
+        """Return the object that recognizes messages which a replay has republished from this table.
+
+        This works only on the Spark driver.
+        """
         if not self._marks.key:
             self._marks = read_marks(self._storage, self.access.root)
         return self._marks
 
     @cached_property
     def _storage(self) -> Storage:
-        """Opened once, because that lists a page of the table's files. It renews its own credentials."""
+        """The table's storage, opened only once because opening lists files. It renews its own credentials."""
         return open_storage(None, self.access.root)
 
     def _open(self, access: TableAccess) -> None:
@@ -144,9 +175,10 @@ class Snapshot:
         self._commit = self._find_commit(self.table.version())
 
     def _advance(self, access: TableAccess) -> bool:
-        """Apply the later commits, and return False if the log no longer has the one that they must follow.
+        """Load the table's new commits incrementally. Return False if the table must be reopened instead.
 
-        A table that is restored or created again reuses its versions, which deltalake does not notice.
+        That is necessary if the credentials have changed, or if the file of the loaded commit has changed. A table that
+        is restored or recreated reuses its version numbers, and deltalake does not notice that.
         """
         # A cleanup deletes the oldest commits first. In this order, a deleted successor is not taken for an absent one.
         has_successor = self._storage.version(commit_file(access.root, self._commit.version + 1)) is not None
@@ -165,7 +197,11 @@ class Snapshot:
         return _Commit(version, file.size, file.mtime_ns)
 
     def _changed_paths(self, since: int) -> set[str] | None:
-        """Return the files that the versions after one have added or removed, or None to compare all files."""
+        """Return the paths of the data files that were added or removed after the table version `since`.
+
+        Return None if there are too many new versions, or if a commit file is missing or invalid. The caller must then
+        compare all of the table's files.
+        """
         versions = range(since + 1, self._commit.version + 1)
         if len(versions) > MAX_FOLLOWED_VERSIONS:
             return None
@@ -190,8 +226,11 @@ class Snapshot:
 
 
 def select_pieces(pieces: Iterable[Piece], positions: range, since: int | None) -> list[Piece]:
-    """Return the pieces that can have rows in a range, in the order of their first positions."""
+    """Return the `pieces` (parts of data files) that may have rows at these queue positions.
+
+    With `since`, pieces that have only earlier receive times are left out. The result is sorted by first position.
+    """
     found = (
-        each for each in pieces if overlap(each.positions, positions) and (since is None or each.last_time >= since)
+        piece for piece in pieces if overlap(piece.positions, positions) and (since is None or piece.last_time >= since)
     )
     return sorted(found, key=lambda piece: (piece.positions.start, piece.file.location))

@@ -1,4 +1,7 @@
-"""Entry points of the data source. Spark loads this module in every planning worker, so it imports little."""
+"""Defines the Spark data source `forebay.table`.
+
+This module has few imports, because Spark loads it in every Python worker that plans a query.
+"""
 # ruff: noqa: N802 - Spark names the methods
 
 from typing import ClassVar

@@ -1,4 +1,4 @@
-"""Selects the columns of a query, and checks that the table still fits them."""
+"""Chooses the columns that a streaming query reads, and checks that the table's types still fit them."""
 
 import pyarrow as pa  # type: ignore[import-untyped]
 from pyspark.sql.pandas.types import from_arrow_schema
@@ -11,7 +11,10 @@ from forebay_spark.history.settings import Settings
 
 
 def select_columns(table: pa.Schema, settings: Settings) -> StructType:
-    """Return the schema of a query. Raises `OptionError`."""
+    """Return the Spark schema of a streaming query: the table's columns that its options select.
+
+    Raises `OptionError`.
+    """
     optional = optional_fields(table)
     available = _available(table)
     # The table gets an optional column with the first message that needs it, which must not change a query's schema.
@@ -26,7 +29,7 @@ def select_columns(table: pa.Schema, settings: Settings) -> StructType:
 
 
 def check_columns(table: pa.Schema, query: pa.Schema) -> None:
-    """Raise `OptionError` unless the table's values fit the columns of a query."""
+    """Check that the table has every column that a query reads, with a matching type. Raises `OptionError`."""
     available = _available(table)
     for field in query:
         stored = available.get(field.name.lower())
@@ -39,7 +42,11 @@ def check_columns(table: pa.Schema, query: pa.Schema) -> None:
 
 
 def check_followable(rules: TableRows, query: pa.Schema) -> None:
-    """Raise `OptionError` if only the archive can make a query's rows: a source cannot evaluate Spark SQL."""
+    """Raise `OptionError` if the query cannot read unarchived messages directly from a Store.
+
+    It cannot if the table has constraints, or if the query selects computed columns. Only the archive job can evaluate
+    those.
+    """
     remedy = "omit the option store, to get each row once it is archived"
     if rules.constraints:
         raise OptionError(f"only the archive can apply the table's constraint {min(rules.constraints)}: {remedy}")

@@ -1,4 +1,4 @@
-"""Finds the messages that Stores hold and the archive has not committed yet."""
+"""Finds the newest messages of a streaming query, which are still in a Store and not yet in the archive."""
 
 import logging
 from collections.abc import Collection, Mapping
@@ -19,7 +19,10 @@ log = logging.getLogger(__name__)
 
 
 class Archived(NamedTuple):
-    """How far the archive has read a series. What the table lacks before that was deleted, or never admitted."""
+    """How far the archive job has read one priority level of a queue.
+
+    If the table lacks a row before `end`, that row was deleted or violated a constraint.
+    """
 
     store: str
     end: int
@@ -27,14 +30,14 @@ class Archived(NamedTuple):
 
 
 class Tail(NamedTuple):
-    """The positions of a series that a Store holds."""
+    """The range of messages that a Store still holds in one priority level of a queue."""
 
     store: str
     positions: range
 
 
 def archived_series(snapshot: Snapshot, queue: str) -> dict[Series, Archived]:
-    """Return the series of a queue that the archive is reading. Raises `ArchiveError`."""
+    """Return how far the archive has read each priority level of a queue. Raises `ArchiveError`."""
     found: dict[Series, Archived] = {}
     for store, progress in snapshot.record(queue).items():
         if not (progress.ranges and progress.ranges.incarnation):
@@ -51,16 +54,22 @@ def archived_series(snapshot: Snapshot, queue: str) -> dict[Series, Archived]:
 
 
 class Tails:
-    """The Stores that a query follows. Methods raise `ForebayError`."""
+    """The connections through which a query reads messages from Stores before they are archived.
+
+    Methods raise `ForebayError`.
+    """
 
     def __init__(self) -> None:
         self._endpoints: Mapping[str, StoreEndpoint] = {}
         self._connections: dict[str, StoreConnection] = {}
         self._missing: set[tuple[str, str]] = set()
-        """The Stores and queues that were not found at the last look."""
+        """The (Store, queue) pairs that were not found at the last poll."""
 
     def follow(self, endpoints: Mapping[str, StoreEndpoint], names: Collection[str]) -> None:
-        """Set the Stores. Raises `OptionError` unless each has one of the `names` from which the archive reads."""
+        """Set the Stores from which to read messages that are not archived yet.
+
+        Raises `OptionError` unless each Store's name is in `names`, the Stores that the archive job reads.
+        """
         self._endpoints = endpoints
         if unknown := self._endpoints.keys() - names:
             raise OptionError(
@@ -69,14 +78,17 @@ class Tails:
             )
 
     def observe(self, snapshot: Snapshot, queues: Collection[str], reached: Offset) -> dict[Series, Tail]:
-        """Return what the queues hold. After a failover, none of these positions is given to another message."""
+        """Return the positions of the messages that the Stores still hold, by queue and priority level.
+
+        The Stores guarantee not to reuse these positions for other messages after a failover.
+        """
         tails = {}
         found: set[str] = set()
         missing: set[tuple[str, str]] = set()
         for queue in queues:
             archived = archived_series(snapshot, queue)
-            for store in sorted(self._endpoints.keys() & {each.store for each in archived.values()}):
-                ends = {series: each.end for series, each in archived.items() if each.store == store}
+            for store in sorted(self._endpoints.keys() & {state.store for state in archived.values()}):
+                ends = {series: state.end for series, state in archived.items() if state.store == store}
                 origin = next(iter(ends)).origin
                 # The Store knows only of those positions that a query has not taken from the table.
                 observed = [reached.end_of(series) for series, end in ends.items() if reached.end_of(series) > end]
@@ -92,22 +104,28 @@ class Tails:
         return tails
 
     def lane(self, series: Series, tail: Tail) -> QueueLane:
-        """Return the means to look up the times of a tail."""
+        """Return an object that looks up the receive times of the messages in `tail`, by asking their Store."""
         return QueueLane(self._connection(tail.store), series.queue, series.origin, tail.positions)
 
     def time_at(self, series: Series, store: str, position: int) -> int | None:
-        """Return the time of receipt of a queued message, or None if there is none, or the Store is not followed."""
+        """Return the receive time of the message at a position in a Store's queue.
+
+        Return None if there is no such message, or if the query does not read directly from that Store.
+        """
         if store not in self._endpoints or (store, series.queue) in self._missing:
             return None
         return first_time(self._connection(store), series.queue, series.origin, range(position, position + 1))
 
     def close(self) -> None:
-        """Disconnect."""
+        """Close the connections to all Stores."""
         while self._connections:
             self._connections.popitem()[1].close()
 
     def _report_missing(self, missing: set[tuple[str, str]], found: Collection[str]) -> None:
-        """Warn of retired queues, whose rows stay in the table. A Store without any of the queues is the wrong one."""
+        """Log a warning for each of the query's queues that a Store does not have.
+
+        Raises `OptionError` if a Store has none of the query's queues.
+        """
         for store, queue in sorted(missing):
             address = self._endpoints[store].address
             if store not in found:

@@ -1,4 +1,8 @@
-"""The tasks of a batch. Each owns a range of positions, and finds its rows again if they move while it runs."""
+"""Defines the Spark tasks that read one micro-batch of the streaming source `forebay.table`.
+
+Each task reads a range of queue positions. While it runs, its messages may move from the queue to the table, or from
+one file to another. The task then finds them in their new place.
+"""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -24,7 +28,7 @@ from forebay_spark.runtime.locations import missing_file_problem
 
 @dataclass
 class TableStep:
-    """Reads positions that the archive has committed."""
+    """Reads a range of a queue's messages from the data files of the archive's Delta table."""
 
     access: TableAccess
     series: Series
@@ -33,11 +37,14 @@ class TableStep:
     pieces: Sequence[Piece]
 
     def read(self, schema: pa.Schema) -> Iterator[pa.RecordBatch]:
-        """Yield the rows. Raises `ForebayError` or `OSError`."""
+        """Yield this step's messages from the table's data files. Raises `ForebayError` or `OSError`."""
         return self._read_files(self.pieces, schema, [])
 
     def _read_files(self, pieces: Sequence[Piece], schema: pa.Schema, done: list[pa.Array]) -> Iterator[pa.RecordBatch]:
-        """Yield the rows whose positions are not among those that are `done`."""
+        """Yield the rows in these table files, skipping the queue positions that `done` lists as read.
+
+        If a file has been replaced and deleted meanwhile, continue in the table's latest files.
+        """
         reader = PieceReader(self.access.files)
         skipped = pa.concat_arrays(done) if done else None
         for piece in pieces:
@@ -49,7 +56,7 @@ class TableStep:
             except FileNotFoundError:
                 # After a privacy deletion, a vacuum does not wait for the retention.
                 latest = self._latest_pieces()
-                if any(each.file.location == piece.file.location for each in latest):
+                if any(other.file.location == piece.file.location for other in latest):
                     raise StorageError(missing_file_problem(str(piece.file.location), on_driver=True)) from None
                 yield from self._read_files(latest, schema, done)
                 return
@@ -60,15 +67,18 @@ class TableStep:
 
 @dataclass
 class QueueStep(TableStep):
-    """Reads positions that were still in a queue when the batch was planned."""
+    """Reads messages that were still in their queue, not yet archived, when the batch was planned."""
 
     source: Source
     rules: TableRows
     skipped: ReplayMarks
-    """The marks of the messages that the archive will omit."""
+    """Recognizes messages that were replayed from the archive. They are skipped here, as in the archive job."""
 
     def read(self, schema: pa.Schema) -> Iterator[pa.RecordBatch]:
-        """Yield the rows that the archive will make of the messages. Raises `ForebayError` or `OSError`."""
+        """Read messages from the live queue, and yield them as the rows that the archive job would store.
+
+        Messages that were archived in the meantime are read from the table. Raises `ForebayError` or `OSError`.
+        """
         done: list[pa.Array] = []
         batches = self._read_queue(done)
         for rows in without_replays(batches, self.skipped, self.rules.schema, Counter()):
@@ -90,12 +100,12 @@ class QueueStep(TableStep):
 
 @dataclass
 class Task(InputPartition):
-    """Reads one range of a series: the archived part, and then the queued one."""
+    """Reads one range of positions in a queue's priority level: first the archived rows, then those still queued."""
 
     steps: Sequence[TableStep]
 
     def read(self, schema: pa.Schema) -> Iterator[pa.RecordBatch]:
-        """Yield the rows. Raises `ForebayError` or `OSError`."""
+        """Yield this Spark task's messages as rows of `schema`. Raises `ForebayError` or `OSError`."""
         for step in self.steps:
             yield from step.read(schema)
 
@@ -103,17 +113,20 @@ class Task(InputPartition):
 def _with_partition(rows: pa.RecordBatch, piece: Piece, schema: pa.Schema) -> pa.RecordBatch:
     values = {"queue": piece.file.queue, "date": piece.file.date}
     return with_columns(
-        rows, {name: pa.repeat(each, len(rows)) for name, each in values.items() if name in schema.names}
+        rows, {name: pa.repeat(value, len(rows)) for name, value in values.items() if name in schema.names}
     )
 
 
 def estimate_rows(piece: Piece, positions: range) -> int:
-    """Return about how many rows a piece has in a range."""
+    """Estimate how many rows of `piece` (one priority level in one file) lie in a range of queue positions."""
     return -(-piece.rows * len(overlap(piece.positions, positions)) // len(piece.positions))
 
 
 def task_starts(pieces: Sequence[Piece], positions: range, task_rows: int) -> list[int]:
-    """Return where tasks of about `task_rows` rows begin, if possible between files, which are then read only once."""
+    """Divide queue positions into tasks of about `task_rows` rows, and return where each starts.
+
+    Tasks start at file boundaries if possible, so that each file is read only once.
+    """
     slices = []
     for piece in pieces:
         span, rows = overlap(piece.positions, positions), estimate_rows(piece, positions)

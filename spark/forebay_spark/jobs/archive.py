@@ -1,8 +1,8 @@
 """Move the messages of Store queues into a Delta table or date-partitioned Parquet files, exactly once.
 
-The job archives what the queues hold when it starts, removes it from them, and merges small files. With --interval, it
-keeps doing so until it is stopped. It claims each queue, which keeps consumers out until `forebay store release`. A run
-that fails or is killed can be repeated.
+The job archives the messages that are in the queues when it starts, removes them from the queues, and merges small
+files. With --interval, it repeats this until it is stopped. The job takes exclusive ownership of each queue, so
+consumers cannot read it until you run `forebay store release`. A run that fails or is killed can be repeated.
 """
 
 import argparse
@@ -40,11 +40,14 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 CONTINUOUS_RETRY_SECONDS = 10.0
-"""The next round is the retry of a continuous job, and a task that waits for one Store keeps a core from the others."""
+"""Seconds for which a job that runs at an interval retries a call to an unavailable Store.
+
+It is short because the next pass over the queues tries again anyway, and a waiting task occupies a core.
+"""
 
 
 def check(options: argparse.Namespace) -> None:
-    """Raise `OptionError` for the mistakes that show without Spark or the archive."""
+    """Check the options as far as possible without Spark or the archive. Raises `OptionError`."""
     sources = resolve_sources(options.store, options.tls, options.queue)
     if options.format == "parquet":
         check_parquet_output(options.output)
@@ -68,7 +71,10 @@ def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
 def archive(
     options: argparse.Namespace, destination: Destination, report: StatusCallback, stop: threading.Event
 ) -> JobResult:
-    """Check the options, then archive each queue. One that fails does not stop the others."""
+    """Validate the options, and archive each queue that they name.
+
+    If one queue fails, the remaining queues are still archived.
+    """
     check(options)
     sources = resolve_sources(options.store, options.tls, options.queue)
     interval = options.interval and options.interval.total_seconds()
@@ -100,7 +106,7 @@ def archive(
 
 
 def _announce(destination: Destination, sources: Sequence[Source], interval: float) -> dict[Source, FrontierWriter]:
-    frontiers = {each: FrontierWriter(destination.storage, destination.root, each, interval) for each in sources}
+    frontiers = {src: FrontierWriter(destination.storage, destination.root, src, interval) for src in sources}
     for frontier in frontiers.values():
         frontier.announce()
     return frontiers

@@ -1,11 +1,11 @@
-"""Compact spilled backlogs: pack their entries into compressed blocks, which frees most of their memory in Redis.
+"""Compress the backlogs that services have spilled to Redis, which frees most of their memory.
 
-An Outfeed's backlogs are first sorted, and lose their duplicates and the entries over the age or size limit. The
-entries of other services and of durable subscriptions keep their order, and none is dropped.
-Only the backlogs of running services are packed.
+An Outfeed's backlogs are first sorted, and duplicates and entries beyond the age or size limit are removed. The entries
+of other services and of durable subscriptions keep their order, and none is removed. Only the backlogs of running
+services are compressed.
 
-Segments are replaced in atomic steps that fit into Redis' free memory, so the job works on a full Redis and can be
-killed at any time.
+The backlogs are replaced in atomic steps that fit into the free memory of Redis. The job therefore works even if Redis
+is full, and can be killed at any time.
 """
 
 import argparse
@@ -37,14 +37,17 @@ if TYPE_CHECKING:
 
 ROTATE_BYTES = 10_000_000
 TASKS_PER_CORE = 4
-"""Enough tasks for all cores to finish at about the same time."""
+"""Number of tasks per core, which is enough for all cores to finish at about the same time."""
 
 T = TypeVar("T")
 log = logging.getLogger(__name__)
 
 
 def arguments(parser: argparse.ArgumentParser) -> None:
-    """Add the options that `forebay spark compact` derives or lacks."""
+    """Add this job's low-level options, such as the Redis location and the task size.
+
+    The command `forebay spark compact` either sets them itself or does not offer them.
+    """
     add_location_arguments(parser)
     parser.add_argument(
         "--rotate-bytes",
@@ -63,7 +66,7 @@ def arguments(parser: argparse.ArgumentParser) -> None:
 
 
 def run(options: argparse.Namespace, spark: "SparkSession") -> JobResult:
-    """Compact all owners at all locations. Raises `SpillError`, or `OSError` if the URL file cannot be read."""
+    """Compact all backlogs of all given services. Raises `SpillError`, or `OSError` if the URL file cannot be read."""
     limits = CompactionLimits(_oldest(options.max_age), options.max_bytes)
     stats = CompactionStats()
     for location in parse_locations(options):
@@ -87,7 +90,10 @@ def run(options: argparse.Namespace, spark: "SparkSession") -> JobResult:
 
 
 def _stored_bytes(backlogs: Iterable[Backlog]) -> Counter[str]:
-    """Return the sizes by name. Several publishers of one resource share a name."""
+    """Return the bytes of Redis memory that the backlogs use, by the name that the job's result shows.
+
+    Backlogs with the same name are added up. For example, the publishers of one resource share a name.
+    """
     sizes = Counter[str]()
     for backlog in backlogs:
         sizes[backlog.name] += backlog.stored_bytes
@@ -107,7 +113,10 @@ def _oldest(age: timedelta | None) -> int | None:
 def _distribute(
     spark: "SparkSession", unit: str, sizes: Mapping[T, int], compact: Callable[[list[T]], Iterable[CompactionStats]]
 ) -> CompactionStats:
-    """Divide backlogs among tasks, each of which calls `compact` with its share."""
+    """Compact backlogs in parallel Spark tasks, and return the combined statistics.
+
+    The backlogs are divided into groups of about equal size, and each task calls `compact` with one group.
+    """
     context = spark.sparkContext
     groups = balance_groups(sizes, count_cores(spark) * TASKS_PER_CORE)
     if not groups:

@@ -1,6 +1,7 @@
-"""Turn a Parquet archive into a Delta table in place, keeping its files, positions and claims.
+"""Convert a Parquet archive into a Delta table in place.
 
-Stop the archive job first. A conversion that fails or is killed can be repeated.
+The archive keeps its files, its positions in the queues, and its exclusive ownership of the queues. Stop the archive
+job first. A conversion that fails or is killed can be repeated.
 """
 
 import argparse

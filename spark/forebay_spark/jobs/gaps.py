@@ -1,6 +1,6 @@
-"""List the gaps of an archive, which are the messages or changes that are missing from it, or clear them.
+"""List or clear an archive's gaps, which are records of messages or changes that are missing from it.
 
-A cleared gap stays on record, and is no longer reported. The archive job can keep running.
+Clearing a gap acknowledges it: the record is kept, but is no longer reported. The archive job can keep running.
 """
 
 import argparse
@@ -22,12 +22,15 @@ if TYPE_CHECKING:
 
 
 def needs_spark(options: argparse.Namespace) -> bool:
-    """Return whether the location or its settings need a session."""
+    """Return whether the job needs a Spark session to access the archive.
+
+    It does if Spark options are given, or if the archive is neither local nor on S3.
+    """
     return bool(options.conf or options.master) or not options.output.uri.startswith(("file:", "s3"))
 
 
 def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
-    """Return the gaps, after clearing them if that is requested."""
+    """List the archive's records of missing messages (gaps). With `--clear`, first mark them as acknowledged."""
     storage = open_storage(spark, options.output)
     listed = []
     for layout, store, progress in _sources(storage, options.output, spark):
@@ -45,7 +48,7 @@ def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
 def _sources(
     storage: Storage, root: Location, spark: "SparkSession | None"
 ) -> Iterator[tuple[QueueLayout, str, Progress]]:
-    """Yield the progress of each queue and Store."""
+    """Yield (file layout, Store name, progress record) for each queue of each Store in an archive."""
     if is_table(storage, root):
         table = open_table(root, spark)
         for queue in storage.directories(root / WORK):

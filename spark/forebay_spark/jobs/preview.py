@@ -1,6 +1,7 @@
-"""Sample a queue or a table, propose a schema for its bodies, and show the rows and misfits that a schema would give.
+"""Show how a sample of messages from a queue or a table would be converted to table rows.
 
-Nothing is claimed, removed or written. Spark is started only for computed columns.
+The job proposes a schema for the message bodies, and shows the resulting rows and the values that do not fit. It
+changes nothing in the queue or the table. Spark is started only if the schema has computed columns.
 """
 
 import argparse
@@ -43,12 +44,12 @@ MAX_SHOWN_FIELDS = 50
 
 
 def needs_spark(options: argparse.Namespace) -> bool:
-    """Return whether the schema has computed columns."""
+    """Return whether the preview needs Spark, which is the case if a column is computed by a SQL expression."""
     return any(column.expression for column in options.schema or ())
 
 
 def check(options: argparse.Namespace) -> None:
-    """Raise `OptionError` for the mistakes that show without the Store or the table."""
+    """Check the options as far as possible without reading the Store or the table. Raises `OptionError`."""
     if bool(options.input) == bool(options.store) or (options.input and options.tls):
         raise OptionError("specify either --input, or --store with --queue and optionally --tls")
     if options.store and not options.queue:
@@ -59,13 +60,16 @@ def check(options: argparse.Namespace) -> None:
 class _Sample(NamedTuple):
     messages: pa.RecordBatch
     figures: dict[str, int]
-    """What was left out of it."""
+    """Counts of the messages that the sample omits, by reason.
+
+    The keys, such as `notSampled`, appear unchanged in the job's result.
+    """
     stored: BodySchema = BodySchema()
     version: int = 0
 
 
 def run(options: argparse.Namespace, spark: "SparkSession | None") -> JobResult:
-    """Convert some messages as the archive job would."""
+    """Convert a sample of messages to table rows as the archive job would, and return them for display."""
     given = body_schema(options)
     sample = _sample_table(options, spark) if options.input else _sample_queue(options)
     bodies = sample.messages["body"]

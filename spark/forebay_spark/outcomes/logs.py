@@ -14,35 +14,54 @@ from forebay_spark.runtime.locations import Location
 from forebay_spark.sources.outcomes import FORMAT, OutcomeLogClient, OutcomesSource
 
 CLOSED_FILES = "[!._]*.jsonl"
-"""Matches closed log files. The file that the service is still writing has another suffix; Spark skips hidden ones."""
+"""Glob pattern for the outcome log files that the Outfeed has finished writing.
+
+The file that is still being written has a different suffix. Names that start with `.` or `_` are excluded, because
+Spark skips them.
+"""
 DAMAGED = ".damaged"
-"""Suffix for log files that are kept because they contain invalid lines. Their valid lines were converted."""
+"""Suffix added to an outcome log file that contains invalid lines.
+
+Such a file is kept instead of deleted, after its valid lines were converted to Parquet.
+"""
 
 
 class OutcomeLog(Protocol):
-    """The closed files of an outcome log. The Outfeed may add and delete files at any time."""
+    """Access to the completed files of an Outfeed's log of article outcomes.
+
+    The Outfeed may add and delete files at any time.
+    """
 
     def files(self) -> dict[str, int]:
-        """Return the size of each closed file by name."""
+        """Return the size in bytes of each log file that the Outfeed has finished writing, by file name."""
 
     def lines(self, session: SparkSession) -> DataFrame:
-        """Return the columns `value` and `file`. Files that an executor does not find are skipped."""
+        """Return a DataFrame of the log's lines, with the text in `value` and the file's name in `file`.
+
+        Files that an executor does not find are skipped.
+        """
 
     def check_read(self, files: Mapping[str, int], read: Mapping[str, int]) -> None:
-        """Raise `JobError` if `read`, the number of lines by file, falls short for one of `files` that still exists."""
+        """Raise `JobError` if the executors did not read all lines of a log file that still exists.
+
+        `read` has the number of lines that they read from each of `files`.
+        """
 
     def release(self, names: Collection[str], damaged: Collection[str]) -> None:
-        """Delete the files in `names`, and add the suffix `DAMAGED` to those in `damaged`."""
+        """Dispose of log files that have been converted to Parquet.
+
+        The files in `names` are deleted. Those in `damaged` are kept, and renamed with the suffix `DAMAGED`.
+        """
 
 
 class MountedLog:
-    """A directory that the driver and all executors share."""
+    """An Outfeed's log of article outcomes, in a directory that the driver and all executors share."""
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
 
     def files(self) -> dict[str, int]:
-        """List the directory."""
+        """Return the size of each closed log file in the directory, by name."""
         sizes = {}
         for file in self._directory.glob(CLOSED_FILES):
             with suppress(FileNotFoundError):
@@ -50,7 +69,10 @@ class MountedLog:
         return sizes
 
     def lines(self, session: SparkSession) -> DataFrame:
-        """Read the files as text."""
+        """Read the finished log files in the directory as a DataFrame with one row per line.
+
+        The line is in the column `value`, and the file's name in `file`.
+        """
         text = session.read.option("ignoreMissingFiles", "true").text(
             Location.of(self._directory).pattern, lineSep="\n", pathGlobFilter=CLOSED_FILES
         )
@@ -59,7 +81,10 @@ class MountedLog:
         return text.select("value", name.alias("file"))
 
     def check_read(self, files: Mapping[str, int], read: Mapping[str, int]) -> None:
-        """Count the lines on the driver."""
+        """Check that the executors have read all lines of each log file, by counting the lines on the driver.
+
+        `read` has the executors' counts. Raises `UnsharedPathError` if a count differs.
+        """
         for file in map(self._directory.joinpath, sorted(files)):
             with suppress(FileNotFoundError), file.open("rb") as opened:
                 found, expected = read.get(file.name, 0), sum(1 for _ in opened)
@@ -67,7 +92,7 @@ class MountedLog:
                     raise UnsharedPathError(f"the executors read {found} of the {expected} lines of {file}")
 
     def release(self, names: Collection[str], damaged: Collection[str]) -> None:
-        """Delete and rename the files."""
+        """Delete the files in `names`, and add the suffix `DAMAGED` to those in `damaged`."""
         for name in names:
             (self._directory / name).unlink(missing_ok=True)
         for name in damaged:
@@ -76,7 +101,7 @@ class MountedLog:
 
 
 class ServedLog(OutcomeLogClient):
-    """The log of a running Outfeed, which the driver and the executors call over gRPC."""
+    """An Outfeed's log of article outcomes, read from the running Outfeed over gRPC."""
 
     def __init__(self, endpoint: ServiceEndpoint) -> None:
         super().__init__(endpoint)
@@ -89,7 +114,10 @@ class ServedLog(OutcomeLogClient):
         return lines.withColumn("value", sf.col("value").cast("string"))
 
     def check_read(self, files: Mapping[str, int], read: Mapping[str, int]) -> None:
-        """Look for skipped files. A task reads a file completely or not at all."""
+        """Raise `JobError` if the executors have missed a log file that the Outfeed still has.
+
+        Line counts need no check, because a task reads a file from the Outfeed completely or not at all.
+        """
         if skipped := [name for name, size in self.files().items() if size and name in files and name not in read]:
             raise JobError(
                 f"the executors did not find {skipped[0]} at {self._endpoint.address}: "

@@ -1,11 +1,12 @@
-"""The Parquet store of outcomes: `<table>/day=…/peer=…/rows.parquet`.
+"""Stores an Outfeed's article outcomes as Parquet files: `<table>/day=…/peer=…/rows.parquet`.
 
-A file is only replaced atomically, with a superset of its rows, so readers always see each row exactly once. Merging is
-idempotent: if a run is killed before it deletes its input, the next run adds no duplicates. The driver, executors and
-readers must share a file system or a bucket.
+Rows are added by atomically replacing a file with one that has both the old and the new rows, so readers see each row
+exactly once. Adding the same rows again creates no duplicates, so a run that was killed before deleting its input can
+be repeated. The driver, the executors and all readers must share a file system or a bucket.
 
-The lock cannot stop a write that is already on its way, so a file is replaced only if it still has the version that
-was merged. A late deletion can hit only staged files, which fails a later run before it releases its input.
+A lock keeps out concurrent runs, but a request from a run that has lost the lock can still arrive late. A late write
+does no harm, because a file is replaced only if it is unchanged since it was read. A late deletion can affect only
+temporary files. The run that owns those files then fails before it deletes its input.
 """
 
 import sys
@@ -26,19 +27,25 @@ from forebay_spark.storage import FileInfo, UnfencedError, open_storage
 
 FILE = "rows.parquet"
 STAGING = "_staging"
-"""Spark's readers skip names that start with an underscore."""
+"""Name of the directory for unfinished files. Spark's readers skip names that start with an underscore."""
 
 
 @dataclass(frozen=True)
 class StagedMerge:
-    """Merged files that are ready to be moved into place."""
+    """Parquet files that combine stored and new outcome rows, and wait in a staging directory.
+
+    They are ready to replace the table's current files.
+    """
 
     files: dict[Location, Location]
-    """The staged file for each destination path."""
+    """Maps the final path of each new Parquet file to its current path in the staging directory."""
     versions: dict[Location, str | None]
-    """The version of each destination before it was read, or None if it did not exist."""
+    """The storage version of each Parquet file to replace, taken before that file was read.
+
+    It is None for a file that did not exist.
+    """
     rows_before: int
-    """Rows in the files that will be replaced."""
+    """Number of rows in the existing Parquet files that this merge will replace."""
     rows_after: int
     size: int
     """Total bytes of the staged files."""
@@ -48,7 +55,7 @@ class OutcomeStore:
     """A directory of outcome tables. Its methods raise `OSError`."""
 
     def __init__(self, session: SparkSession, directory: Location) -> None:
-        """Raises `OptionError` or `StorageError` if a bucket cannot be used."""
+        """Open the store. Raises `OptionError` or `StorageError` if a bucket cannot be used."""
         self._session = session
         self._directory = directory
         self._storage = open_storage(session, directory)
@@ -61,9 +68,10 @@ class OutcomeStore:
 
     @contextmanager
     def locked(self) -> Iterator[Callable[[], None]]:
-        """Lock the store, since concurrent merges would lose rows, and delete leftover staging files.
+        """Lock the directory of outcome tables during a `with` block, and delete leftover temporary files.
 
-        Yields a function that checks that the lock is still held. Both raise `BusyError`.
+        The lock is needed because concurrent merges would lose rows. Raises `BusyError` if another run holds it. The
+        yielded function raises `BusyError` if the lock has been lost.
         """
         with self._storage.lock(self._directory) as check_lock:
             self._storage.delete(self._directory / STAGING)
@@ -83,9 +91,9 @@ class OutcomeStore:
         return self._read(table, directory, [directory])
 
     def merge(self, table: ParquetTable, rows: DataFrame) -> StagedMerge:
-        """Stage new rows together with the stored rows of the same days and peers.
+        """Merge new rows with the stored rows of the same days and peers, into temporary files.
 
-        `rows` must come from `deduplicate_and_sort`.
+        `rows` must be the output of `deduplicate_and_sort`. Call `put` to move the files into place.
         """
         # A new name, because tasks of a killed run may still be writing, and some S3 servers keep empty directories.
         fresh, merged = (self._staging / uuid.uuid4().hex for _ in range(2))
@@ -102,9 +110,10 @@ class OutcomeStore:
         return StagedMerge(staged, versions, self._count(before.values()), self._count(staged.values()), size)
 
     def put(self, merge: StagedMerge, check_lock: Callable[[], None]) -> None:
-        """Move staged files into place durably, one at a time. If this is interrupted, the next run completes it.
+        """Replace the table's files with the merged temporary files, durably and one at a time.
 
-        Raises `ConflictError` if another run has written one of them since `merge`.
+        If this is interrupted, the next run adds the remaining rows. Raises `ConflictError` if another run has changed
+        a file since it was read for the merge.
         """
         for target, staged in merge.files.items():
             check_lock()
@@ -114,9 +123,10 @@ class OutcomeStore:
                 self._storage.move(staged, target)
 
     def _write(self, rows: DataFrame, directory: Location) -> dict[PurePosixPath, FileInfo]:
-        """Write rows partitioned by day and peer, and return each partition's file by relative directory.
+        """Write rows as Parquet, partitioned by day and peer, and return each partition's file.
 
-        Raises `UnsharedPathError` unless the driver finds every row: Spark succeeds when executors write elsewhere.
+        The driver then counts the rows in the files, and raises `UnsharedPathError` if any are missing. Spark itself
+        would report success even if the executors wrote to a different file system.
         """
         written = Observation()
         rows = rows.observe(written, sf.count("*").alias("rows"))
@@ -133,7 +143,7 @@ class OutcomeStore:
         return reader.parquet(*(file.pattern for file in files))
 
     def _count(self, files: Iterable[Location]) -> int:
-        """Add up the rows that the files' footers state, on the driver."""
+        """Return the total number of rows in these Parquet files, by reading their footers on the driver."""
         context: Any = self._session.sparkContext
         apache, configuration = context._jvm.org.apache, context._jsc.hadoopConfiguration()
         read_footer, path = apache.parquet.hadoop.ParquetFileReader.readFooter, apache.hadoop.fs.Path

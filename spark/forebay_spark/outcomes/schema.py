@@ -1,4 +1,4 @@
-"""Parse the outcome log into two tables: per-article outcomes and backlog samples.
+"""Parses an Outfeed's outcome log into two tables: what happened to each article, and backlog sizes.
 
 The log has two kinds of JSON line:
 
@@ -15,7 +15,7 @@ from pyspark.sql import functions as sf
 
 DAY_MS = 86_400_000
 PARTITIONS_PER_CORE = 4
-"""Enough partitions for all cores to finish at about the same time."""
+"""Number of partitions per core, which is enough for all cores to finish at about the same time."""
 _LINE = """
     time long, peer string, outcome string, reason string, message_id string, `group` string, size long,
     backlog struct<queued: long, deferred: long, in_flight: long>
@@ -45,7 +45,10 @@ OUTCOMES = ParquetTable(
     ("time timestamp", "outcome string", "reason string", "message_id string", "`group` string", "size long"),
     ("time", "message_id", "outcome", "reason"),
 )
-"""One row per peer reply or equivalent event. `size` is in bytes."""
+"""The table that records what happened to each article that was fed to a peer.
+
+It has one row for each reply from a peer, or event that takes the place of a reply. `size` is in bytes.
+"""
 BACKLOGS = ParquetTable("backlogs", ("time timestamp", "queued long", "deferred long", "in_flight long"), ("time",))
 """Samples of the number of articles waiting for each peer."""
 
@@ -62,7 +65,7 @@ def is_damaged() -> Column:
 
 
 def table_rows(table: ParquetTable, lines: DataFrame) -> DataFrame:
-    """Extract a table's rows from parsed lines, in the form that `deduplicate_and_sort` returns."""
+    """Select the valid log lines that belong to `table`, and return them as deduplicated, sorted rows."""
     valid = lines.filter(~is_damaged())
     if table is BACKLOGS:
         rows = valid.filter("line.backlog is not null").select("line.time", "line.peer", "line.backlog.*")

@@ -1,7 +1,8 @@
-"""Divides ordered rows into the batches that the Store deduplicates.
+"""Divides the archived messages of a replay into batches, which the Store uses for deduplication.
 
-The boundaries depend only on the rows, so a rerun finds the same batches after files were merged or converted. They
-are tied to positions, so rows that were added or deleted meanwhile change only the batches around them.
+A repeated replay must produce the same batches. Batch boundaries therefore depend only on the rows, and not on the
+files, which may have been merged or converted meanwhile. Boundaries are also tied to queue positions, so adding or
+deleting a row changes only the batches near it.
 """
 
 from collections.abc import Iterable, Iterator
@@ -11,13 +12,16 @@ import pyarrow as pa  # type: ignore[import-untyped]
 import pyarrow.compute as pc  # type: ignore[import-untyped]
 
 POSITION_INTERVAL = 10_000
-"""A batch ends with each position that is a multiple of this."""
+"""A replay ends a batch after each message whose queue position is a multiple of this number.
+
+Fixed boundaries let a repeated replay send the same batches, which the Store can then deduplicate.
+"""
 MAX_ROWS, MAX_BYTES = 20_000, 16 << 20
-"""A batch also ends with the row that reaches one of these limits."""
+"""Maximum rows and body bytes of a batch. It ends with the row that reaches either limit."""
 
 
 def divide(tables: Iterable[pa.Table]) -> Iterator[pa.RecordBatch]:
-    """Yield the same rows in batches."""
+    """Regroup ordered rows into batches whose boundaries depend only on the rows."""
     pending: list[pa.Table] = []
     rows = size = 0
     for table in tables:
@@ -38,7 +42,11 @@ def divide(tables: Iterable[pa.Table]) -> Iterator[pa.RecordBatch]:
 
 
 def identify(batch: pa.RecordBatch) -> bytes:
-    """Return what distinguishes a batch from another of the same queue that has equal messages."""
+    """Return an ID for a batch of archived messages, so that the Store can deduplicate a replay.
+
+    The ID consists of the source Store's name, the queue's incarnation ID, and the messages' receive times and
+    positions. Two different batches therefore have different IDs even if their messages have equal contents.
+    """
     source = "/".join(batch[name][0].as_py() for name in ("store", "incarnation")).encode()
     return b"".join((source, *(batch[name].to_numpy().tobytes() for name in ("timestamp", "position"))))
 

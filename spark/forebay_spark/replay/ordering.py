@@ -1,4 +1,7 @@
-"""Reads the files of one queue in order of receipt, in bounded memory and whatever their layout."""
+"""Reads one queue's archived messages in the order in which they were received.
+
+Memory use is bounded, however the rows are distributed over the files.
+"""
 
 import heapq
 from collections.abc import Iterator, Sequence
@@ -56,10 +59,13 @@ class _RowGroup:
 
 
 class OrderedReader:
-    """Merges row groups by the statistics of their timestamps. Raises `ArchiveError`, `MissingFileError`, `OSError`.
+    """Reads archived messages in order of receive time, by merging the row groups of Parquet files.
 
-    A row group is read when the output reaches its first timestamp, so only those that overlap in time are in memory
-    together. If they are too many, the later rows are dropped, and read again in another pass.
+    A row group is loaded only when the output reaches its earliest timestamp, as given by its statistics. Only row
+    groups that overlap in time are therefore in memory together. If they take too much memory, the later rows are
+    discarded and read again in another pass.
+
+    Raises `ArchiveError`, `MissingFileError` or `OSError`.
     """
 
     def __init__(self, files: ArrowFiles, largest_body: int = 0) -> None:
@@ -132,14 +138,17 @@ class OrderedReader:
 
 
 class _Window:
-    """Rows that were read and are not due yet, as sorted pieces."""
+    """A buffer of rows that were read but cannot be output yet, held as sorted tables."""
 
     def __init__(self, times: TimeRange) -> None:
         self.times = times
         self._pieces: list[pa.Table] = []
 
     def add(self, rows: pa.Table) -> None:
-        """Keep those rows that are in the range, and shorten the range if memory runs out."""
+        """Add to the buffer those rows whose receive times are within `self.times`.
+
+        If the buffer grows too large, discard its later rows, and shorten `self.times` to exclude them.
+        """
         times = _times(rows)
         if not (wanted := (times >= self.times.start) & (times < self.times.end)).all():
             rows = rows.filter(wanted)
@@ -155,7 +164,7 @@ class _Window:
             self._pieces = [rows.take(np.flatnonzero(times < self.times.end))]
 
     def take_before(self, end: int) -> Iterator[pa.Table]:
-        """Remove the rows before a time, and yield them unless there are none."""
+        """Remove the buffered rows received before `end`, if any, and yield them as one sorted table."""
         cuts = [(piece, int(_times(piece).searchsorted(end))) for piece in self._pieces]
         self._pieces = [piece.slice(cut) for piece, cut in cuts if cut < len(piece)]
         if due := [piece.slice(0, cut) for piece, cut in cuts if cut]:

@@ -1,4 +1,7 @@
-"""Records in an archive that a replay is complete, for longer than a Store remembers its publishers."""
+"""Writes a file into an archive when a replay of its messages has completed, so it is not run twice.
+
+A Store also deduplicates a repeated replay, but only for as long as it remembers the publisher. The file lasts longer.
+"""
 
 import json
 import logging
@@ -15,7 +18,7 @@ log = logging.getLogger(__name__)
 
 
 class Receipt:
-    """The receipt of one run. Only a run whose ID starts with `ONCE_PREFIX` has one."""
+    """A file that records the completion of one replay. Only a run whose ID starts with `ONCE_PREFIX` has one."""
 
     def __init__(self, storage: Storage, root: Location, run_id: str) -> None:
         self._storage = storage
@@ -24,11 +27,14 @@ class Receipt:
         self._file = root / REPLAYS / f"{sha256(run_id.encode()).hexdigest()[:32]}.json"
 
     def exists(self) -> bool:
-        """Return whether the run has been completed before. Raises `OSError`."""
+        """Return whether a replay with this run ID is already recorded as complete. Raises `OSError`."""
         return self._is_wanted and self._storage.exists(self._file)
 
     def write(self, rows: int) -> None:
-        """Record the completion. The archive may be read-only, so a failure is only logged."""
+        """Write the file that records the replay as complete, if this replay uses one.
+
+        The archive may be read-only, so a failure is only logged.
+        """
         if self._is_wanted:
             fields = {"runId": self._run_id, "completedAt": datetime.now(UTC).isoformat(), "rows": rows}
             try:

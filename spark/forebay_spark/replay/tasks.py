@@ -27,7 +27,7 @@ from forebay_spark.storage import ArrowFiles
 
 MESSAGE_COLUMNS = ("address", "priority", "headers", "body", PROPERTIES, MQTT_ORIGIN)
 OUTCOME_SCHEMA = "queue string, rows long, body_bytes long, problem string"
-"""The fields of `Outcome` that pass through a DataFrame."""
+"""The Spark schema in which replay tasks return each queue's result (`Outcome`) as a DataFrame row."""
 
 
 class DroppedBodyError(JobError):
@@ -41,11 +41,11 @@ class DroppedBodyError(JobError):
 
 
 class Outcome(NamedTuple):
-    """The result for one queue."""
+    """The result of replaying one queue."""
 
     queue: str
     rows: int
-    """Messages in the batches that the Store has confirmed."""
+    """Number of replayed messages that the Store has confirmed."""
     body_bytes: int
     problem: str = ""
     missing: Location | None = None
@@ -54,13 +54,13 @@ class Outcome(NamedTuple):
 
 @dataclass(frozen=True)
 class Replay:
-    """What all tasks of a run share."""
+    """Publishes archived messages to a Store again, in Spark tasks. It holds the settings of one replay run."""
 
     endpoint: StoreEndpoint
     run_id: str
     target: PublishTarget = field(default_factory=PublishTarget)
     rate: float | None = None
-    """Messages per second of one task."""
+    """Maximum messages per second of one task, or None for no limit."""
     marks: ReplayMarks = field(default_factory=ReplayMarks)
 
     def publish_files(
@@ -70,12 +70,18 @@ class Replay:
         largest_body: int,
         queues: Iterable[tuple[str, Sequence[ArchiveFile]]],
     ) -> Iterator[Outcome]:
-        """Publish a time range from the files of each queue."""
+        """Read each queue's archive files, and publish the messages that were received within `times`.
+
+        Yield one result per queue.
+        """
         reader = OrderedReader(files, largest_body)
         return self._publish((queue, reader.read(selected, times)) for queue, selected in queues)
 
     def publish_rows(self, batches: Iterable[pa.RecordBatch]) -> Iterator[pa.RecordBatch]:
-        """Publish rows that Spark has sorted by queue and `ORDER`, and yield the outcomes as `OUTCOME_SCHEMA`."""
+        """Publish archived messages that Spark has sorted by queue and then by the columns in `ORDER`.
+
+        Yield the result for each queue as a record batch with the schema `OUTCOME_SCHEMA`.
+        """
         queues = groupby(_split_by_queue(batches), itemgetter(0))
         for outcome in self._publish((queue, map(itemgetter(1), parts)) for queue, parts in queues):
             yield pa.record_batch([[value] for value in outcome[:4]], names=Outcome._fields[:4])

@@ -13,11 +13,11 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
 
 WIDTH = 4.2
-"""In inches. Narrow, so that text stays legible on a phone."""
+"""Width of a figure in inches. It is narrow, so that text stays legible on a phone."""
 SERIES = ("#3b6fb6", "#d9822b", "#3f9b5b", "#b8485a", "#7d5ba6", "#8c6d46", "#d06aa8", "#3d979c")
 """Fallback series colors, used when the page does not define the CSS variables."""
 REST = "#9aa0a6"
-"""The color shared by all remaining series."""
+"""The gray used in plots for all data series that get no color of their own."""
 VARIABLES = {**{color: f"--series-{number}" for number, color in enumerate(SERIES, 1)}, REST: "--rest"}
 """The CSS variable for each color."""
 INK = "#bb0001"
@@ -47,7 +47,7 @@ _PROLOGUE = re.compile(r"^.*?(?=<svg)", re.DOTALL)
 _METADATA = re.compile(r"\s*<metadata>.*?</metadata>", re.DOTALL)
 _SIZE = re.compile(r' (?:width|height)="[\d.]+pt"')
 _FONT = re.compile(r"(font: [\d.]+px|font-family:) [^;\"]*")
-"""Matplotlib emits one form or the other, depending on its version."""
+"""Matches the font declarations in an SVG. Matplotlib emits one of the two forms, depending on its version."""
 
 
 class Drawing:

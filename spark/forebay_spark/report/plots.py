@@ -40,7 +40,10 @@ def colors(summary: ReportSummary) -> dict[str, str]:
 
 
 def lines(summary: ReportSummary, points: Iterable[HourCount | BacklogPeak]) -> dict[str, Line]:
-    """Return a time series for each key of `colors`."""
+    """Return the data of a plot: one series of article counts over time for each peer.
+
+    Peers that are not plotted individually are added up into a single series.
+    """
     found: dict[str, defaultdict[datetime, int]] = {name: defaultdict(int) for name in colors(summary)}
     for time, peer, articles in points:
         found[peer if peer in found else OTHERS][time] += articles
@@ -122,7 +125,7 @@ def _bars(name: str, bars: Sequence[Bar], color: str, subject: str) -> str:
 
 
 def _hours(counted: Iterable[datetime]) -> list[datetime]:
-    """Return every hour from the first given to one hour past the last."""
+    """Return hourly times from the earliest time in `counted` until one hour after the latest."""
     first, last = min(counted, default=None), max(counted, default=None)
     if first is None or last is None:
         return []

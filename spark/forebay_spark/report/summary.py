@@ -11,14 +11,14 @@ from pyspark.sql import functions as sf
 
 ACCEPTED = "accepted"
 FINAL_REPLIES = (ACCEPTED, "refused", "rejected")
-"""Outcomes that are a peer's final reply to an article."""
+"""The outcomes with which an NNTP peer finally answers an offered article, so that it is not offered again."""
 ORDER = (*FINAL_REPLIES, "deferred", "failed", "missing", "expired", "dropped", "dead-lettered")
 TOP = 12
-"""Number of reasons, and of groups, that the report lists."""
+"""Number of rows in the report's two rankings: reasons for unaccepted articles, and busiest newsgroups."""
 MAX_POINTS = 240
 """Target number of points in a backlog series. Each point is the peak of its interval."""
 INTERVAL_MINUTES = (1, 5, 10, 15, 30, 60, 120, 180, 360, 720, 1440)
-"""The possible interval lengths. Each divides a day evenly."""
+"""The bucket lengths, in minutes, that the backlog plot can use. Each divides a day evenly."""
 MAX_NAMED_PEERS = 8
 """Number of peers that get their own color in the plots."""
 HOUR_MS = 3_600_000
@@ -44,7 +44,7 @@ class PeerTotal(NamedTuple):
 
 
 class Refusal(NamedTuple):
-    """Articles that were not accepted, for one outcome and reason."""
+    """Counts the articles that peers did not accept, for one outcome (such as "rejected") and one reason."""
 
     outcome: str
     reason: str
@@ -61,7 +61,7 @@ class BacklogPeak(NamedTuple):
 
 
 class GroupTotal(NamedTuple):
-    """Totals of the accepted articles in one group."""
+    """The number and total size of the articles that peers accepted in one newsgroup."""
 
     group: str
     articles: int
@@ -77,10 +77,10 @@ class ReportSummary:
     hours: Sequence[HourCount]
     totals: Sequence[PeerTotal]
     refusals: Sequence[Refusal]
-    """Most frequent first."""
+    """The top reasons why articles were not accepted, most frequent first."""
     waiting: Sequence[BacklogPeak]
     groups: Sequence[GroupTotal]
-    """Most articles first."""
+    """The newsgroups with the most accepted articles, in descending order."""
 
     def count(self, outcome: str) -> int:
         """Return the number of articles with an outcome, across all peers."""
@@ -111,13 +111,19 @@ class ReportSummary:
 
 
 def last_days(outcomes: DataFrame, count: int) -> tuple[date, date] | None:
-    """Return the first and last of the `count` days that end with the newest outcome, or None without outcomes."""
+    """Return the first and last date of the most recent `count` days of the outcome log.
+
+    The period ends on the day of the newest row. Return None if there are no rows.
+    """
     row = outcomes.agg(sf.max("day").alias("last"), sf.date_sub(sf.max("day"), count - 1).alias("first")).first()
     return (row["first"], row["last"]) if row and row["last"] else None
 
 
 def summarize(outcomes: DataFrame, backlogs: DataFrame, first: date, last: date) -> ReportSummary:
-    """Aggregate the outcomes and backlogs from `first` to `last`, inclusive."""
+    """Compute the report's figures from the article outcomes and the samples of peers' backlog sizes.
+
+    Only the days from `first` to `last`, inclusive, are used.
+    """
     span = sf.col("day").between(sf.lit(first), sf.lit(last))
     outcomes, backlogs = outcomes.filter(span), backlogs.filter(span)
     accepted = outcomes.filter(sf.col("outcome") == ACCEPTED)

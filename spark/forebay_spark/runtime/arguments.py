@@ -18,7 +18,7 @@ def local_path(text: str) -> Path:
 
 
 def location(text: str) -> Location:
-    """Parse a path, a `file:` URI or an `s3a:` URI. Raises `ArgumentTypeError`."""
+    """Parse a path, or a URI such as `file:` or `s3a:`. Raises `ArgumentTypeError`."""
     try:
         return Location.parse(text)
     except ValueError as error:

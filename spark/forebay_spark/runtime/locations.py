@@ -28,9 +28,12 @@ class Location:
     path: PurePosixPath
     """Absolute path. As in Hadoop, it is literal: `%20` is three characters."""
     bucket: str = ""
-    """Empty unless the location is on S3."""
+    """Name of the S3 bucket, or empty if the location is not on S3."""
     file_system: str = ""
-    """`SCHEME://AUTHORITY` of what is neither local nor S3, e.g. `gs://lake` or `hdfs://namenode:8020`."""
+    """The `SCHEME://AUTHORITY` part of the URI, such as `gs://lake` or `hdfs://namenode:8020`.
+
+    It is empty for a local path and for S3.
+    """
 
     @classmethod
     def of(cls, path: Path) -> "Location":
@@ -77,12 +80,15 @@ class Location:
 
     @property
     def uri(self) -> str:
-        """The form for Spark's writers. It has a scheme, so Spark does not resolve it against `fs.defaultFS`."""
+        """The location as a URI for Spark's writers.
+
+        It has a scheme, so Spark does not resolve it against `fs.defaultFS`.
+        """
         return f"s3a://{self.bucket}{self.path}" if self.bucket else f"{self.file_system or 'file://'}{self.path}"
 
     @property
     def pattern(self) -> str:
-        """The form for Spark's readers, which expand glob characters unless they are escaped."""
+        """The location as a URI for Spark's readers, with glob characters escaped so that they are not expanded."""
         return _GLOB_CHARACTER.sub(r"\\\g<0>", self.uri)
 
     @property
@@ -112,7 +118,7 @@ def _refuse_credentials(text: str, scheme: str, authority: str) -> None:
 
 
 def missing_file_problem(file: str, *, on_driver: bool) -> str:
-    """Explain why an executor cannot find a file that the driver has listed, and whether the driver still can."""
+    """Return the error text for a listed file that an executor cannot find. `on_driver` says whether the driver can."""
     if on_driver:
         return f"an executor cannot find {file}: {SHARING_REMEDY}"
     return f"{file} was removed after it was listed, e.g. by a merge of small files: run the job again"

@@ -14,16 +14,22 @@ StatValue = int | float | Mapping[str, int]
 
 @dataclass(frozen=True)
 class JobResult:
-    """Statistics and failures of one run."""
+    """What one run of a Spark job reports when it ends: its statistics and its failures."""
 
     values: Mapping[str, StatValue]
     """Statistics by camelCase name. A nested mapping holds counts by reason."""
     failures: Sequence[str] = field(default=())
-    """One message for each item that failed. Any entry makes the run exit with status 1."""
+    """One error message for each part of the job that failed, such as a queue or a file.
+
+    If there are any, the job exits with status 1.
+    """
     failures_left: int = 0
     """Number of additional failures that are not listed."""
     details: Mapping[str, object] = field(default_factory=dict)
-    """Further keys of the result line, for a job that only the command line runs."""
+    """Additional keys for the JSON result that the job prints.
+
+    They are for jobs that are run only from the command line, and not by the operator.
+    """
 
 
 def format_result(job: str, result: JobResult) -> str:

@@ -1,7 +1,7 @@
-"""Derive the settings of every S3 client from the standard AWS environment variables and from Hadoop's settings.
+"""Derives the settings of all S3 clients from AWS environment variables and Hadoop's configuration.
 
-The settings include the keys. They belong in the driver's Hadoop configuration, which Spark sends with each task, and
-not among Spark's properties, which appear on command lines and in event logs.
+These settings include secret keys, so they must go into the driver's Hadoop configuration, which Spark sends with each
+task. They must not be set as Spark properties, which appear on command lines and in event logs.
 """
 
 from collections.abc import Mapping
@@ -19,7 +19,10 @@ _CREDENTIALS = ("fs.s3a.access.key", "fs.s3a.secret.key", "fs.s3a.session.token"
 
 
 def access_from_settings(settings: Mapping[str, str]) -> S3Access:
-    """Interpret S3A's settings as S3A does, for the other clients."""
+    """Derive the S3 endpoint and credentials from Hadoop's `fs.s3a.*` settings.
+
+    The result lets S3 clients outside Hadoop, such as Arrow's, connect in the same way as Spark.
+    """
     endpoint = settings.get("fs.s3a.endpoint", "").rstrip("/")
     if endpoint and "://" not in endpoint:
         plain = settings.get("fs.s3a.connection.ssl.enabled", "").lower() == "false"
@@ -31,7 +34,7 @@ def access_from_settings(settings: Mapping[str, str]) -> S3Access:
 
 
 def access_from_environment(environment: Mapping[str, str]) -> S3Access:
-    """Read the AWS variables. Raises `OptionError`."""
+    """Return the S3 connection settings from the AWS environment variables. Raises `OptionError`."""
     try:
         return S3Access.from_environment(environment)
     except ValueError as error:
@@ -39,9 +42,10 @@ def access_from_environment(environment: Mapping[str, str]) -> S3Access:
 
 
 def s3_settings(environment: Mapping[str, str]) -> dict[str, str]:
-    """Return the endpoint, region and credentials. Raises `OptionError` for an invalid endpoint.
+    """Return Hadoop's S3A settings for the endpoint, region and credentials in the environment.
 
-    The provider and the region are always explicit, because Hadoop would otherwise ask a cloud's metadata service.
+    The credentials provider and the region are always set, because Hadoop would otherwise query the cloud's metadata
+    service for them. Raises `OptionError` for an invalid endpoint.
     """
     access = access_from_environment(environment)
     provider = "Temporary" if access.session_token else "Simple"
@@ -59,7 +63,7 @@ def s3_settings(environment: Mapping[str, str]) -> dict[str, str]:
 
 
 def check_keys(environment: Mapping[str, str]) -> None:
-    """Raise `OptionError` unless both keys are set."""
+    """Raise `OptionError` unless the environment has both an AWS access key ID and a secret access key."""
     if unset := unset_keys(environment):
         raise OptionError(
             f"S3 needs credentials: set {' and '.join(unset)} in the environment, or in the Secret of a "

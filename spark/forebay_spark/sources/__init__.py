@@ -1,1 +1,1 @@
-"""The Spark data sources `forebay.messages` and `forebay.spill`, built on the Python Data Source API."""
+"""The Spark data sources `forebay.messages`, `forebay.outcomes` and `forebay.spill`, written in Python."""

@@ -1,4 +1,7 @@
-"""Read-only access to a service's data directory, and a check that executors see the same one as the driver."""
+"""Gives read-only access to the data directory in which a Forebay service stores its messages.
+
+It can also check that the Spark executors see the same directory as the driver.
+"""
 
 import hashlib
 import os
@@ -24,11 +27,17 @@ class DataDirectory:
 
     path: Path
     prefix: str = ""
-    """Leads from the directory that the user named to `path`, in the names of queues."""
+    """The path of this directory relative to the one that the user specified.
+
+    Queue names in the output are prefixed with it.
+    """
 
     @classmethod
     def find(cls, path: Path) -> Self:
-        """Return the directory that a user means. A Store keeps its messages in a subdirectory."""
+        """Return the `DataDirectory` for a path that the user has given.
+
+        A Store keeps its files in the subdirectory `data`, so that is used if the path belongs to a Store.
+        """
         nested = path / "data"
         if (nested / "persistent").is_dir():
             return cls(nested.absolute(), f"{nested.name}/")
@@ -36,7 +45,7 @@ class DataDirectory:
 
     @property
     def messages(self) -> Path:
-        """The directory of the message files. Raises `OptionError`."""
+        """The subdirectory with the files that store the message bodies. Raises `OptionError` if there is none."""
         for directory in (self.path / "messages" / "persistent", self.path / "persistent"):
             if directory.is_dir():
                 return directory
@@ -61,12 +70,15 @@ class DataDirectory:
 
     @property
     def log_numbers(self) -> list[int]:
-        """The numbers of the files of a Store's write-ahead log. A clean shutdown leaves none."""
+        """The file numbers of the Store's write-ahead log. The list is empty after a clean shutdown."""
         return wal_files.log_numbers(file.name for file in self.path.glob(f"{wal_files.DIRECTORY}/*"))
 
     @property
     def shutdown_id(self) -> tuple[int, int] | None:
-        """Identifies the last clean shutdown, or None. The data does not change while this value stays the same."""
+        """An identifier of the service's last clean shutdown, or None if it is running or was killed.
+
+        As long as the identifier stays the same, the data has not changed.
+        """
         if self.snapshot is None or self.log_numbers or (self.feed is not None and not (self.feed / "clean").exists()):
             return None
         found = self.snapshot.stat()
@@ -108,16 +120,23 @@ def _is_index(file: Path) -> bool:
 
 @dataclass(frozen=True)
 class DriverView:
-    """A fingerprint of a directory, taken on the driver, that a task can check without writing.
+    """A fingerprint with which a task checks that it sees the same directory as the driver.
 
-    Readers tolerate files that a running service deletes, so they would mistake a missing mount for an empty store.
+    The check writes nothing. It is needed because the readers skip missing files, which a running service may have
+    deleted. On an executor without the volume, they would see an empty store instead of failing.
     """
 
     path: Path
     inodes: dict[str, int]
-    """Inode numbers of the subdirectories, which identify the directory even while its files change."""
+    """The inode numbers of the data directory's subdirectories, as the driver sees them.
+
+    An executor compares them to check that it sees the same directory, even while the files in it change.
+    """
     listing: bytes
-    """Digest of all names and sizes, for file systems whose inode numbers differ between machines."""
+    """A hash of the names and sizes of the files that the driver sees in the data directory.
+
+    An executor compares it if the inode numbers do not match, which can happen between machines.
+    """
 
     @classmethod
     def of(cls, path: Path) -> Self:

@@ -1,4 +1,7 @@
-"""Fails with a remedy unless the package forebay is installed. A source that needs it imports this module first."""
+"""Raises an error with installation advice on import, unless the full `forebay` package is installed.
+
+A data source that needs the full package imports this module before any other.
+"""
 
 from importlib.util import find_spec
 

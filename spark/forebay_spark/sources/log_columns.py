@@ -19,7 +19,7 @@ _BODY = np.dtype(
 
 
 class LogColumns(NamedTuple):
-    """The records of one segment as columns, in slot order."""
+    """The article records in one segment file of an Outfeed's feed log, as NumPy columns ordered by slot."""
 
     data: bytes
     """The content of the segment file."""
@@ -28,10 +28,10 @@ class LogColumns(NamedTuple):
     """Offset in `data` of each message ID, including its angle brackets."""
     ends: Numbers
     bits: NDArray[np.uint8]
-    """Each record's peer bitmap, little-endian."""
+    """For each article in the log segment, a little-endian bitmap with one bit per peer."""
 
     def message_ids(self, wanted: list[int]) -> Iterator[bytes]:
-        """Yield the message IDs of the records whose value in `wanted` is nonzero."""
+        """Yield the message IDs of the selected records. `wanted` has one value per record, nonzero to select it."""
         offsets = zip(self.begins.tolist(), self.ends.tolist(), strict=True)
         return (self.data[begin:end] for begin, end in compress(offsets, wanted))
 
@@ -58,7 +58,7 @@ def _bitmaps(buffer: NDArray[np.uint8], offsets: Numbers, widths: NDArray[np.uin
 
 
 def _gather(buffer: NDArray[np.uint8], offsets: Numbers, count: int) -> NDArray[np.uint8]:
-    """Return `count` bytes from each offset."""
+    """Return a two-dimensional array with one row per offset, which holds the `count` bytes at that offset."""
     if not len(offsets):
         return np.empty((0, count), np.uint8)
     gathered: NDArray[np.uint8] = sliding_window_view(buffer, count)[offsets]

@@ -16,7 +16,7 @@ class MessageColumns(NamedTuple):
 
     ids: NDArray[np.void]
     columns: Mapping[str, NDArray[np.int64]]
-    """Keyed by the table's column names."""
+    """The integer columns, by their names in the table."""
 
 
 def to_binary_array(values: NDArray[np.void]) -> pa.Array:

@@ -1,7 +1,9 @@
-"""The `records` table: the contents of the message files, with every checksum verified.
+"""Reads the `records` table of `forebay.messages`, which lists the contents of the message files.
 
-Each row is a record or a damaged range. The columns are `file`, `place` (the offset), `octets` (the size including the
-record header), `stamp`, `id` and `state`. An Outfeed's copies of feed log records are not listed.
+Each row describes a stored record or a damaged byte range, and every checksum is verified. The columns are `file`,
+`place` (the offset), `octets` (the size including the record header), `stamp`, `id` and `state`.
+
+An Outfeed also keeps copies of feed log records in these files. Those copies are not listed.
 """
 
 from collections import Counter
@@ -25,7 +27,7 @@ INTACT = "whole"
 DAMAGED = "damaged"
 """State of a byte range that holds no valid record."""
 TORN = "torn"
-"""State of such a range at the end of a file, usually a write in progress or one interrupted by a crash."""
+"""State of an invalid byte range at the end of a file, usually a write in progress or one interrupted by a crash."""
 DELETED = "gone"
 """State of a file that garbage collection deleted, after moving its live records, before it could be read."""
 MAX_PART_BYTES = 512 << 20
@@ -42,7 +44,10 @@ class FileGroup:
 
 
 class MessageFiles:
-    """Reads the message files numbered `first` and higher."""
+    """Reads the files in which a service stores message bodies.
+
+    The files are numbered, and those below `first` are skipped.
+    """
 
     schema = "file bigint, place bigint, octets bigint, stamp bigint, id binary, state string"
 
@@ -58,12 +63,15 @@ class MessageFiles:
         return [FileGroup(numbers, marker) for numbers in _groups(sizes, limit)]
 
     def read(self, files: FileGroup) -> Iterator[pa.RecordBatch]:
-        """Yield the rows of one part."""
+        """Yield the rows of the `records` table for one task's group of message files."""
         for batch in self.batches(files):
             yield _intact_rows(batch) if isinstance(batch, MessageColumns) else batch
 
     def batches(self, files: FileGroup) -> Iterator[MessageColumns | pa.RecordBatch]:
-        """Like `read`, but yield valid records as `MessageColumns`."""
+        """Read one task's group of message files.
+
+        Valid records are yielded as NumPy columns (`MessageColumns`), and damaged byte ranges as Arrow batches.
+        """
         codec = Codec(files.marker)
         for number in files.numbers:
             try:
@@ -75,7 +83,10 @@ class MessageFiles:
                 yield from _read(file, number, codec)
 
     def find(self, ids: Container[bytes]) -> Iterator[tuple[bytes, bytes]]:
-        """Yield the ID and the body of each valid record that has one of the IDs, beginning with the newest file."""
+        """Search the message files for the messages in `ids`, and yield an (ID, body) pair for each valid copy.
+
+        The newest file is searched first.
+        """
         numbers = [number for number in self._directory.sizes() if number >= self._first]
         codec = Codec(self._marker(numbers))
         for number in reversed(numbers):
@@ -85,7 +96,10 @@ class MessageFiles:
                     yield from ((found.id, scanner.body(found)) for found in block if found.id in ids)
 
     def _marker(self, numbers: Iterable[int]) -> bytes:
-        """Return the record marker that most of the files use."""
+        """Return the marker, the byte sequence that begins every record in the message files.
+
+        If the files disagree, return the marker that most of them use.
+        """
         known: Counter[bytes] = Counter()
         for number in numbers:
             try:

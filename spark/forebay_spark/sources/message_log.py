@@ -1,4 +1,7 @@
-"""Reads the write-ahead log of a Store that is running or was killed. It has the newest changes of the queues."""
+"""Reads a Store's write-ahead log, which has the most recent changes to its queues.
+
+The log exists only while the Store is running, or after it was killed.
+"""
 
 from collections import defaultdict
 from collections.abc import Collection
@@ -11,12 +14,15 @@ from forebay_spark.sources.data_directory import DataDirectory
 
 
 class MessageLog:
-    """The log's sections of some queues, as they are when it is created. Raises `FormatError` for a newer format."""
+    """The changes to the given queues that are recorded in a Store's write-ahead log.
+
+    The constructor reads the log, and raises `FormatError` if it has a newer format.
+    """
 
     def __init__(self, directory: DataDirectory, queues: Collection[str]) -> None:
         self.sections = defaultdict[str, list[Section]](list)
         self.bodies: set[bytes] = set()
-        """The IDs of the bodies in the log, which need not be in a message file."""
+        """The IDs of the message bodies in the write-ahead log. They may not be in a message file yet."""
         self._directory = directory
         self._offsets: dict[int, int] = {}
         listed = self._listed()
@@ -25,7 +31,7 @@ class MessageLog:
         self.damage += [f"{log_name(number)} is missing" for number in sorted(missing)]
 
     def update_bodies(self) -> None:
-        """Include the bodies that a running Store has logged meanwhile."""
+        """Add to `bodies` the message bodies that a running Store has written to its log since the last read."""
         self._read(())
 
     def _listed(self) -> set[int]:
@@ -35,7 +41,7 @@ class MessageLog:
             return set()
 
     def _read(self, queues: Collection[str]) -> list[str]:
-        """Read the new records, and return descriptions of the damage among them."""
+        """Read what was added to the write-ahead log since the last call, and describe any damage found in it."""
         damage = []
         for number in self._directory.log_numbers:
             with suppress(FileNotFoundError), self._directory.open(self._directory.path / log_name(number)) as file:
@@ -46,5 +52,5 @@ class MessageLog:
                         if section.directory in queues:
                             self.sections[section.directory].append(section)
                 self._offsets[number] = reader.offset
-                damage += [each.describe() for each in reader.damages if not each.torn]
+                damage += [found.describe() for found in reader.damages if not found.torn]
         return damage

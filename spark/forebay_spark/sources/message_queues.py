@@ -34,12 +34,16 @@ from forebay_spark.sources.sequential_file import SequentialFile
 
 _COLUMNS = ["queue", "seq", "id", "size", "expiry", "embedded", "deliveries", "damage"]
 MIN_PARTS = 32
-"""Up to this many queues get a task each. Thousands of tasks would cost more than reading the queues."""
+"""Minimum number of tasks for reading the queue indexes, provided that there are this many queues.
+
+If there are more queues than tasks, each task reads several. Starting thousands of tasks would take longer than the
+reading itself.
+"""
 _MESSAGE_KINDS = {PUBLISH, DELIVER, ACKNOWLEDGE}
 
 
 class IndexRecord(NamedTuple):
-    """A publish, deliver or acknowledge record."""
+    """One event in a queue's on-disk index: messages were published, delivered or acknowledged."""
 
     kind: int
     seqs: range
@@ -53,7 +57,10 @@ class QueuePart:
 
     directories: Sequence[Path]
     is_first: bool = True
-    """This task also reports damage in the write-ahead log."""
+    """Whether this is the first group of queues.
+
+    Only the task for the first group reports damage in the write-ahead log, which all queues share.
+    """
 
 
 class QueueEntries:
@@ -73,7 +80,10 @@ class QueueEntries:
         return [QueuePart(queues[first::count], first == 0) for first in range(min(count, len(queues)))]
 
     def read(self, part: QueuePart) -> Iterator[pa.RecordBatch]:
-        """Yield the rows of one part. Raises `FormatError` for a newer format."""
+        """Yield the rows of the `entries` table for one task's group of queues.
+
+        Raises `FormatError` for a newer format.
+        """
         queues = {str(directory.relative_to(self._directory.path)): directory for directory in part.directories}
         log = MessageLog(self._directory, queues)
         prefix = self._directory.prefix
@@ -87,12 +97,18 @@ class QueueEntries:
             yield _damages(prefix + LOG_DIRECTORY, log.damage)
 
     def batches(self, part: QueuePart) -> Iterator[pa.RecordBatch]:
-        """Same as `read`. Queue entries are too few to need the NumPy path."""
+        """Yield the unacknowledged entries of one task's queues as Arrow batches, exactly as `read` does.
+
+        Other tables return NumPy columns here for speed, but this table is too small to need that.
+        """
         return self.read(part)
 
 
 class _Index:
-    """Reads one queue index once, and collects descriptions of unreadable ranges in `damage`."""
+    """Reads the on-disk index of one queue, in a single pass.
+
+    Descriptions of any unreadable byte ranges are collected in `damage`.
+    """
 
     def __init__(self, directory: DataDirectory, queue: Path) -> None:
         self.damage: list[str] = []
@@ -101,7 +117,10 @@ class _Index:
         self._saved_section = 0
 
     def segments(self, logged: Sequence[Section]) -> Iterator[list[QueueEntry]]:
-        """Yield the pending entries of each segment."""
+        """Yield the unacknowledged entries of each segment of the queue's index.
+
+        `logged` has the queue's changes from the write-ahead log, which are applied too.
+        """
         records: list[IndexRecord] = []
         for file in sorted(self._queue.glob(f"*.{Kind.JOURNAL.value}")):
             records += self._records(file, Kind.JOURNAL)
@@ -121,7 +140,10 @@ class _Index:
             yield segment.pending()
 
     def _records(self, path: Path, kind: Kind) -> list[IndexRecord]:
-        """Return a file's valid records. A deleted file has none, because its records have moved to another file."""
+        """Return the valid records in one file of a queue's index.
+
+        If the file was deleted meanwhile, return an empty list. Its records have then moved to another file.
+        """
         try:
             file = self._directory.open(path)
         except FileNotFoundError:
@@ -148,7 +170,7 @@ class _Index:
 
 
 class _Segment:
-    """Replays records in order to find the pending entries of one segment."""
+    """Finds the unacknowledged entries in one segment of a queue's index by replaying its records."""
 
     def __init__(self, number: int) -> None:
         self._seqs = range(number * ENTRIES, (number + 1) * ENTRIES)
@@ -157,7 +179,10 @@ class _Segment:
         self._delivered: dict[int, int] = {}
 
     def add(self, records: Sequence[IndexRecord]) -> None:
-        """Apply records. Repeated publish records count once, and never revive an acknowledged entry."""
+        """Update the state of the queue's messages from publish, deliver and acknowledge records.
+
+        A repeated publish record is ignored, so it cannot bring back an acknowledged message.
+        """
         for kind, seqs, entry, deliveries in records:
             if entry:
                 self._publish(entry)

@@ -22,17 +22,20 @@ from forebay_spark.sources.message_columns import MessageColumns, to_binary_arra
 from forebay_spark.sources.message_files import MessageFiles
 
 MAX_PART_SEGMENTS = 32
-"""Each segment has up to 16,384 articles."""
+"""Maximum number of feed log segments per task. Each segment has up to 16,384 articles."""
 _COLUMNS = ["id", "owners", "damage"]
 
 
 @dataclass(frozen=True)
 class SegmentGroup:
-    """The feed log segments that one task reads."""
+    """The segment files that one Spark task reads from an Outfeed's log of articles (the feed log)."""
 
     numbers: Sequence[int]
     is_first: bool
-    """This task also reports damage in the ownership journal."""
+    """Whether this is the first group of log segments.
+
+    Only its task reports damage in the shared journal that records which peers no longer need which articles.
+    """
 
 
 class FeedReferences:
@@ -54,12 +57,19 @@ class FeedReferences:
         return [SegmentGroup(numbers[first : first + group], first == 0) for first in range(0, len(numbers), group)]
 
     def read(self, part: SegmentGroup) -> Iterator[pa.RecordBatch]:
-        """Yield the rows of one part. Raises `FormatError` for a newer format."""
+        """Yield the rows of the `references` table for one task's group of feed log segments.
+
+        Raises `FormatError` for a newer format.
+        """
         for batch in self.batches(part):
             yield _batch(batch) if isinstance(batch, MessageColumns) else batch
 
     def batches(self, part: SegmentGroup) -> Iterator[MessageColumns | pa.RecordBatch]:
-        """Like `read`, but yield references as `MessageColumns`."""
+        """Read one task's segments of an Outfeed's log of articles.
+
+        The number of peers that need each article is yielded as NumPy columns (`MessageColumns`). Damage reports are
+        yielded as Arrow batches.
+        """
         if self._feed is None:
             return
         log = _LogReader(self._directory, self._feed, self._is_closed)
@@ -78,7 +88,7 @@ class _Segment(NamedTuple):
 
 
 class _LogReader:
-    """Reads a feed log once, and collects descriptions of unreadable ranges in `damage`."""
+    """Reads an Outfeed's feed log in one pass, and describes any unreadable byte ranges in `damage`."""
 
     def __init__(self, directory: DataDirectory, feed: Path, is_closed: bool) -> None:
         self.damage: list[str] = []
@@ -87,7 +97,11 @@ class _LogReader:
         self._is_closed = is_closed
 
     def segment(self, number: int) -> _Segment | None:
-        """Read a segment with its original peer bitmaps. Return None if the service has deleted it."""
+        """Read one segment file of the feed log, or return None if the service has deleted it.
+
+        Each article has a bitmap of the peers that need it. The bitmaps are returned as first written, before `replay`
+        applies later changes.
+        """
         name = log_segment.segment_name(number)
         try:
             data = self._content(number)
@@ -103,7 +117,11 @@ class _LogReader:
         return _Segment(articles, bits)
 
     def _content(self, number: int) -> bytes:
-        """Read a segment as recovery would. After a power loss, and in a volume snapshot, it can lack its end."""
+        """Return the contents of a feed log segment, repaired as the service would repair it at startup.
+
+        A power loss or a volume snapshot can cut off the end of the segment. The missing records are then restored from
+        their copies in the message files.
+        """
         segment = self._feed / log_segment.segment_name(number)
         try:
             marker = record_copies.find_marker(path.name for path in (self._feed / record_copies.GUARD).iterdir())
@@ -128,7 +146,11 @@ class _LogReader:
         return set(keys) - missing
 
     def replay(self, segments: dict[int, SegmentBits]) -> list[str]:
-        """Clear the bits that peers have released, and return descriptions of journal damage."""
+        """Update the segments from the journal that records which peers no longer need which articles.
+
+        For each such pair, the peer's bit is cleared in the article's bitmap. Return descriptions of any damage in the
+        journal.
+        """
         name, data = self._journal()
         gaps: list[Gap] = []
         for begin, end in scan(data, gaps, content_start(data, releases.KIND, name)):
@@ -145,7 +167,10 @@ class _LogReader:
         return "", b""
 
     def _describe(self, name: str, data: bytes, gaps: list[Gap]) -> list[str]:
-        """Describe gaps. A torn tail is not damage unless the log was closed cleanly."""
+        """Return a description of each unreadable byte range in a file of the feed log.
+
+        An incomplete write at the end of the file counts only if the log was closed cleanly.
+        """
         if not self._is_closed and torn_tail(data, gaps) is not None:
             gaps = gaps[:-1]
         return [gap.describe(f"{self._feed.name}/{name}", 0) for gap in gaps]

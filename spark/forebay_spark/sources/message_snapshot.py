@@ -12,9 +12,12 @@ from forebay_spark.sources.data_directory import DataDirectory
 from forebay_spark.sources.message_columns import MessageColumns, to_binary_array
 
 MAX_PART_CHUNKS = 64
-"""Each chunk has up to 4,096 messages."""
+"""Maximum number of snapshot chunks per task. Each chunk has up to 4,096 messages."""
 _ENTRY = np.dtype([("id", "V16"), ("place", ">u8"), ("size", ">u4"), ("references", ">u4")])
-"""An index entry, as defined in `forebay.msgstore.bodies.snapshot`."""
+"""The binary layout of one message's entry in the snapshot of the message store's index.
+
+The format is defined in `forebay.msgstore.bodies.snapshot`.
+"""
 _COLUMNS = ["id", "file", "place", "size", "counted"]
 
 
@@ -27,7 +30,10 @@ class ChunkRange:
 
 
 class MessageSnapshot:
-    """Reads the index snapshot in a data directory. The table is empty if there is no snapshot."""
+    """Reads the `index` table from the snapshot of the message index that a service writes at shutdown.
+
+    The table is empty if the data directory has no snapshot.
+    """
 
     schema = "id binary, file bigint, place bigint, size bigint, counted bigint"
 
@@ -51,12 +57,12 @@ class MessageSnapshot:
         return [ChunkRange(first, min(first + group, chunks)) for first in range(0, chunks, group)]
 
     def read(self, part: ChunkRange) -> Iterator[pa.RecordBatch]:
-        """Yield the rows of one part. Raises `SnapshotError`."""
+        """Yield the rows of the `index` table for one task's range of snapshot chunks. Raises `SnapshotError`."""
         for ids, columns in self.batches(part):
             yield pa.record_batch([to_binary_array(ids), *map(pa.array, columns.values())], _COLUMNS)
 
     def batches(self, part: ChunkRange) -> Iterator[MessageColumns]:
-        """Like `read`, but yield `MessageColumns`."""
+        """Yield the index entries in one task's range of the snapshot file, as NumPy columns."""
         if self._path is None:
             return
         with self._directory.open(self._path) as file:

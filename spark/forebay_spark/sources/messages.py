@@ -2,7 +2,7 @@
 
     spark.read.format("forebay.messages").option("path", "/var/lib/forebay").option("table", "records").load()
 
-The `table` option is a key of `TABLES`. The `parts` option sets the minimum number of partitions.
+The `table` option is a key of `TABLES`. The `parts` option sets the number of partitions to aim for.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -40,13 +40,13 @@ class MessageTable(Protocol):
     """The interface of one table of this data source."""
 
     def parts(self, count: int) -> Sequence[Any]:
-        """Divide the table into about `count` parts or more, one per task."""
+        """Divide the table into partitions, one for each Spark task. Aim for at least `count` of them."""
 
     def read(self, part: Any) -> Iterator[pa.RecordBatch]:
-        """Yield the rows of one part."""
+        """Yield the rows of one partition of the table, as returned by `parts`, in Arrow batches."""
 
     def batches(self, part: Any) -> Iterator[MessageColumns | pa.RecordBatch]:
-        """Like `read`, but yield `MessageColumns` where that is faster."""
+        """Yield the rows of one part, as `MessageColumns` where that is faster than Arrow batches."""
 
 
 class MessagesSource(DataSource):
@@ -100,7 +100,10 @@ class MessagesReader(DataSourceReader):
         return [TablePartition(content) for content in self._table.parts(self._count)]
 
     def read(self, partition: InputPartition) -> Iterator[pa.RecordBatch]:
-        """Yield the rows of a partition. For a table without partitions, Spark passes a placeholder."""
+        """Yield the rows of one partition.
+
+        If the table has no partitions, Spark still calls this once with a placeholder, and nothing is yielded.
+        """
         if self._view:
             self._view.check()
         if isinstance(partition, TablePartition):

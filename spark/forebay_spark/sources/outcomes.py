@@ -24,7 +24,7 @@ FORMAT = "forebay.outcomes"
 SCHEMA = "value binary, file string"
 CALL_TIMEOUT = 300.0
 PARTITION_BYTES = 16 << 20
-"""Small files are grouped into partitions of about this size."""
+"""Approximate size in bytes of the partitions into which small files are grouped."""
 REMEDIES = {
     grpc.StatusCode.UNAVAILABLE: "; check the address, the certificate, and that the Outfeed is running",
     grpc.StatusCode.UNIMPLEMENTED: "; check that the address is that of an Outfeed of this version",
@@ -32,13 +32,16 @@ REMEDIES = {
 
 
 class OutcomeLogClient:
-    """Calls `OutcomeLogService`. Its methods raise `JobError`, `AddressError` or `CertificateError`."""
+    """A gRPC client that lists, downloads and deletes the files of an Outfeed's log of article outcomes.
+
+    Its methods raise `JobError`, `AddressError` or `CertificateError`.
+    """
 
     def __init__(self, endpoint: ServiceEndpoint) -> None:
         self._endpoint = endpoint
 
     def files(self) -> dict[str, int]:
-        """Return the size of each closed file by name."""
+        """Return the size in bytes of each log file that the Outfeed has finished writing, by file name."""
         with self._stub() as stub:
             response = stub.ListOutcomeFiles(pb.ListOutcomeFilesRequest(), timeout=CALL_TIMEOUT)
         return {file.name: file.size for file in response.files}
@@ -55,7 +58,7 @@ class OutcomeLogClient:
                         raise
 
     def release(self, names: Collection[str], damaged: Collection[str]) -> None:
-        """Delete the files in `names`, and set aside those in `damaged`."""
+        """Ask the Outfeed to delete the log files in `names`. The files in `damaged` are renamed and kept instead."""
         with self._stub() as stub:
             request = pb.ReleaseOutcomeFilesRequest(names=names, damaged_names=damaged)
             stub.ReleaseOutcomeFiles(request, timeout=CALL_TIMEOUT)
@@ -72,7 +75,10 @@ class OutcomeLogClient:
 
 
 class OutcomesSource(DataSource):
-    """The `forebay.outcomes` data source. Register it with `spark.dataSource.register`."""
+    """The `forebay.outcomes` data source, which reads a running Outfeed's log of article outcomes.
+
+    Register it with `spark.dataSource.register`.
+    """
 
     @classmethod
     def name(cls) -> str:
@@ -92,7 +98,10 @@ class OutcomesSource(DataSource):
 
 
 class OutcomesReader(DataSourceReader):
-    """Reads the files that are closed when the query is planned, except those that the Outfeed deletes meanwhile."""
+    """Reads the outcome log files that an Outfeed has finished writing when the query is planned.
+
+    A file is skipped if the Outfeed deletes it before it is read.
+    """
 
     def __init__(self, client: OutcomeLogClient) -> None:
         self._client = client

@@ -66,7 +66,10 @@ class _FastReader:
         self.at = FILE_HEAD_SIZE
         """The offset up to which the file has been read."""
         self.headers: list[bytes] = []
-        """Headers of the consecutive records that end at `at` and have not been taken yet."""
+        """The raw headers of the message records that were read since the last call of `take`.
+
+        These records are consecutive in the file, and the last one ends at the offset `at`.
+        """
         self._file = file
         self._codec = codec
 
@@ -81,7 +84,7 @@ class _FastReader:
         return read > 0
 
     def take(self) -> RecordColumns:
-        """Return the buffered records and clear the buffer."""
+        """Return the IDs, offsets and sizes of the message records read since the last call, and forget them."""
         headers = np.frombuffer(b"".join(self.headers), HEAD)
         self.headers = []
         lengths = headers["length"].astype(np.int64)
@@ -107,7 +110,10 @@ class _FastReader:
 
 
 def _scan_from(file: SequentialFile, codec: Codec, since: int, damages: list[Damage]) -> Iterator[RecordColumns]:
-    """Yield the records from offset `since` onward, using `Scanner`."""
+    """Yield the valid records of a message file from the byte offset `since` on.
+
+    This is the slow path, which can skip damaged byte ranges. It appends those to `damages`.
+    """
     scanner = Scanner(file, codec)
     for block in scanner.blocks():
         if found := [record for record in block if record.offset >= since]:

@@ -1,12 +1,17 @@
-"""The `forebay.spill` data source: the closed backlog and deferred segments of a service's spools.
+"""The `forebay.spill` data source, which reads the backlogs that a service has spilled to Redis.
 
     spark.read.format("forebay.spill").options(urlFile=…, service="outfeed", uid=…).load()
 
-The `owner` option restricts reading to one owner, and `plan` to the inputs of a plan (see
-`forebay_spark.compaction.plans`). If a schema is given, only its columns are built. Writing atomically replaces the
-inputs of `plan`, so Redis needs free memory for all rows.
+A backlog consists of Redis streams. The source reads the backlog streams and deferred streams that the service no
+longer appends to. If a schema is given, only its columns are built. Two options restrict what is read:
 
-An Outfeed's packed entries have no `message_id`, and zeros in its place in `entry`, unless the compaction kept the IDs.
+- `owner` selects the backlog of one peer, recipient or publisher.
+- `plan` selects the streams that a compaction plan lists (see `forebay_spark.compaction.plans`).
+
+Writing to the source atomically replaces the streams that `plan` lists, so Redis needs free memory for all new rows.
+
+Compressing an Outfeed's entries removes their message IDs, unless the compaction was told to keep them. Such a row has
+no `message_id`, and its `entry` has zeros in place of the ID.
 """
 
 import logging
@@ -38,16 +43,20 @@ FORMAT = "forebay.spill"
 READ_BATCH = 10_000
 """Entries per batch."""
 WRITE_SCHEMA = "kind:string,appended:bigint,entry:binary,reason:string"
-"""The schema for writing. Rows are written in partition and row order.
+"""The columns that a DataFrame must have to be written to the `forebay.spill` data source.
 
-Kept entries have a null reason. Dropped entries have a reason, and a null `entry` if they need no release. Rows with
-the same kind and reason must be adjacent.
+Entries are written in the order of the partitions, and of the rows within each. `reason` is null for an entry to keep,
+and otherwise says why the entry is dropped. A dropped row needs its `entry` only if the Outfeed must release the stored
+article. Rows with the same `kind` and `reason` must be adjacent.
 """
 
 log = logging.getLogger(__name__)
 
 Row = tuple[str, Reason | None, int, bytes | None]
-"""Kind, drop reason, append time and entry."""
+"""One backlog entry to write to Redis, as (kind, drop reason, append time, entry bytes).
+
+The kind is backlog or deferred. The drop reason is None for an entry that is kept.
+"""
 
 
 class SpillSource(DataSource):
@@ -85,7 +94,7 @@ class SpillSource(DataSource):
 
 @dataclass(frozen=True)
 class SpillPartition(InputPartition):
-    """One segment."""
+    """A Spark partition that reads one segment (Redis stream) of a backlog."""
 
     owner: str
     part: Input
@@ -93,16 +102,19 @@ class SpillPartition(InputPartition):
 
 @dataclass
 class StagedStreams(WriterCommitMessage):
-    """The temporary streams that one task has written."""
+    """The temporary Redis streams that one task has written, and that the driver will commit."""
 
     outputs: list[Output] = field(default_factory=list)
-    """Streams of kept entries."""
+    """The temporary Redis streams that hold the entries which the compaction keeps."""
     dropped: list[Output] = field(default_factory=list)
-    """Streams of entries whose articles must be released."""
+    """The temporary Redis streams that list dropped entries.
+
+    The Outfeed reads them in order to release the stored articles that those entries refer to.
+    """
 
 
 class SpillReader(DataSourceReader):
-    """Reads the input of compaction plans. Entries drained or dropped since planning are omitted."""
+    """Reads the Redis segments that compaction plans list. Entries drained or dropped since planning are omitted."""
 
     def __init__(self, location: SpillLocation, columns: Sequence[str], plans: Sequence[Plan]) -> None:
         self._location = location
@@ -110,7 +122,10 @@ class SpillReader(DataSourceReader):
         self._plans = plans
 
     def partitions(self) -> Sequence[InputPartition]:
-        """Return one partition per segment, oldest first. It runs on the driver, whose log users see."""
+        """Return one partition for each Redis stream of the backlogs, oldest first.
+
+        This also warns if message IDs are missing. The warning is logged here because users see the driver's log.
+        """
         if self._location.service == ARTICLE_SERVICE and "message_id" in self._columns:
             self._warn_of_omitted_ids()
         return [SpillPartition(plan.owner, part) for plan in self._plans for part in plan.inputs]
@@ -142,13 +157,16 @@ class SpillReader(DataSourceReader):
 
 
 def load_plans(location: SpillLocation, owner: str | None) -> list[Plan]:
-    """Return a plan for one owner, or for all if `owner` is None. Raises `SpillError`."""
+    """List the Redis streams of the backlog `owner`, or of every backlog if `owner` is None.
+
+    The result has one `Plan` per backlog. Raises `SpillError`.
+    """
     with location.connect() as compactor:
         return [compactor.plan(name) for name in (compactor.owners() if owner is None else [owner])]
 
 
 class SpillWriter(DataSourceArrowWriter):
-    """Writes temporary streams, and swaps them for the plan's input on commit."""
+    """Writes rows to temporary Redis streams, which replace the segments of a compaction plan on commit."""
 
     def __init__(self, location: SpillLocation, plan: Plan, rotate_bytes: int) -> None:
         self._location = location
@@ -156,7 +174,10 @@ class SpillWriter(DataSourceArrowWriter):
         self._rotate_bytes = rotate_bytes
 
     def write(self, iterator: Iterator[pa.RecordBatch]) -> StagedStreams:
-        """Stage the rows of one partition, which must match `WRITE_SCHEMA`. Raises `SpillError`."""
+        """Write the rows of one DataFrame partition to temporary Redis streams, for `commit` to put in place.
+
+        The rows must match `WRITE_SCHEMA`. Raises `SpillError`.
+        """
         staged = StagedStreams()
         with self._location.connect() as compactor:
             for (kind, reason), rows in groupby(_rows(iterator), lambda row: row[:2]):
@@ -168,7 +189,10 @@ class SpillWriter(DataSourceArrowWriter):
         return staged
 
     def commit(self, messages: Sequence[WriterCommitMessage | None]) -> None:
-        """Replace the plan's input. Raises `AbortedError`, in which case nothing has changed, or `SpillError`."""
+        """Replace the backlog's original Redis streams with the temporary streams that the tasks have written.
+
+        Raises `AbortedError`, in which case nothing has changed, or `SpillError`.
+        """
         outputs, dropped = _staged_outputs(messages)
         with self._location.connect() as compactor:
             commit = compactor.commit(self._plan, sorted(outputs, key=lambda output: output.kind), dropped)

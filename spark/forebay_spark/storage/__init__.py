@@ -37,11 +37,15 @@ __all__ = [
 
 
 def open_storage(spark: "SparkSession | None", location: Location, *, commits: bool = False) -> Storage:
-    """Return the file system of a location. Call this before Spark reads or writes there.
+    """Return the `Storage` for a location. Call this before Spark reads or writes there.
 
-    For S3, this configures the session and checks the endpoint, the credentials and the bucket. Without a session
-    or with Spark Connect, only the environment counts. `commits` is for the writers of an archive, which no connector
-    for Azure or Google can serve. Raises `OptionError` or `StorageError`.
+    For S3, this configures the Spark session, and checks the endpoint, the credentials and the bucket. Without a
+    session, or with Spark Connect, the settings come only from environment variables.
+
+    Set `commits` when writing to an archive. On Azure and Google Cloud, this selects Forebay's own client, because the
+    Hadoop connectors cannot make the archive's commits.
+
+    Raises `OptionError` or `StorageError`.
     """
     if location.is_local:
         return LocalStorage()

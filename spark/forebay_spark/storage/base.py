@@ -10,7 +10,7 @@ from forebay_spark.errors import BusyError, StorageError
 from forebay_spark.runtime.locations import Location
 
 LOCK = "_lock"
-"""Spark's readers skip names that start with an underscore."""
+"""Name of the lock in a locked directory. Spark's readers skip names that start with an underscore."""
 
 
 class ConflictError(BusyError):
@@ -18,7 +18,7 @@ class ConflictError(BusyError):
 
     @classmethod
     def at(cls, file: Location) -> "ConflictError":
-        """Return the error for a file."""
+        """Create the error that says that another run of the job has changed `file`."""
         return cls(f"another run has changed {file}: run the job again, and only once at a time")
 
 
@@ -32,7 +32,7 @@ class FileInfo(NamedTuple):
     location: Location
     size: int
     modified: float
-    """Seconds since the epoch, by the file system's clock."""
+    """The modification time, in seconds since the epoch, by the file system's clock."""
 
 
 class Storage(ABC):
@@ -55,7 +55,10 @@ class Storage(ABC):
         """Return the sorted names of the directories in a directory, without listing their contents."""
 
     def prefixes(self, directory: Location) -> list[str]:
-        """Like `directories`, in a single listing. It may include directories whose last file was deleted."""
+        """Return the names of subdirectories from a single listing.
+
+        They may include some whose last file was deleted.
+        """
         return self.directories(directory)
 
     @abstractmethod
@@ -68,7 +71,10 @@ class Storage(ABC):
 
     @abstractmethod
     def version(self, file: Location) -> str | None:
-        """Return the version of a file, or None if there is no file. Equal contents may have equal versions."""
+        """Return a tag that identifies the file's current contents, or None if the file does not exist.
+
+        Rewriting a file with the same contents may leave its tag unchanged.
+        """
 
     @abstractmethod
     def read_versioned(self, file: Location) -> tuple[bytes, str]:
@@ -76,14 +82,18 @@ class Storage(ABC):
 
     @abstractmethod
     def replace(self, file: Location, data: bytes, version: str | None) -> str:
-        """Write a small file atomically if it still has this version, or with None if it does not exist.
+        """Write a small file atomically, on the condition that its current version is `version`.
 
-        Returns the new version. Raises `ConflictError`, also if the write is delayed on its way to the server.
+        If `version` is None, the file must not exist. Return the new version. Raises `ConflictError` if the condition
+        is not met. It is checked when the write takes effect, so a delayed request cannot overwrite a newer file.
         """
 
     @abstractmethod
     def move_if_unchanged(self, source: Location, target: Location, version: str | None) -> None:
-        """Move a file of any size, on the same condition for the target as in `replace`."""
+        """Move a file of any size to `target`, provided that `target` still has the given version.
+
+        If `version` is None, `target` must not exist. Raises `ConflictError` if the condition does not hold.
+        """
 
     @abstractmethod
     def move(self, source: Location, target: Location) -> None:
@@ -98,10 +108,12 @@ class Storage(ABC):
 
     @abstractmethod
     def lock(self, directory: Location) -> AbstractContextManager[Callable[[], None]]:
-        """Exclude other runs from a directory during a block. The lock of a killed run does not outlast it for long.
+        """Lock a directory against other runs of a job during a `with` block.
 
-        The block gets a function to call before each destructive step. Both raise `BusyError`: on entry if another run
-        holds the lock, and later if the lock was lost.
+        Raises `BusyError` if another run holds the lock. If a run is killed, its lock is freed shortly afterwards.
+
+        The block receives a function to call before each destructive step. That function raises `BusyError` if the lock
+        has been lost.
         """
 
     def check_writable(self, directory: Location) -> None:
@@ -111,7 +123,10 @@ class Storage(ABC):
         self.delete(probe)
 
     def check_fencing(self, directory: Location) -> None:
-        """Raise `UnfencedError` unless `replace` refuses stale writes. Some servers ignore the conditions."""
+        """Test whether the server enforces conditional writes, and raise `UnfencedError` if it does not.
+
+        Some servers ignore the condition, so that `replace` would overwrite a file that has changed.
+        """
         probe = directory / f"_probe-{uuid.uuid4().hex}"
         try:
             first = self.replace(probe, b"1", None)

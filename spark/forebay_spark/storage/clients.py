@@ -1,4 +1,7 @@
-"""Settings for Arrow's and deltalake's own clients, with the endpoint and the credentials that Spark uses."""
+"""Configures storage access for the pyarrow and deltalake libraries, which do not go through Hadoop.
+
+They get the same endpoint and credentials that Spark uses.
+"""
 
 import os
 from dataclasses import dataclass
@@ -23,14 +26,17 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class ArrowFiles:
-    """Opens a file system of pyarrow. Picklable, for tasks."""
+    """The settings for opening a pyarrow file system. They can be pickled and sent to Spark tasks."""
 
     access: S3Access | CloudAccess | None = None
-    """None for local files."""
+    """The endpoint and credentials of the object storage, or None for local files."""
     bucket: str = ""
 
     def open(self) -> Any:
-        """Return the `pyarrow.fs.FileSystem`. Locally, a writer creates the directory and syncs the file itself."""
+        """Return a `pyarrow.fs.FileSystem` for this storage.
+
+        On a local disk, the caller must create directories and fsync written files itself.
+        """
         from pyarrow import fs  # type: ignore[import-untyped]
 
         if (access := self.access) is None:
@@ -56,14 +62,17 @@ class ArrowFiles:
         )
 
     def path(self, location: Location) -> str:
-        """Return the name of a location in that file system."""
+        """Return the path by which the pyarrow file system addresses a location."""
         return f"{location.bucket}{location.path}"
 
 
 def arrow_files(location: Location, spark: "SparkSession | None" = None, *, lasting: bool = False) -> ArrowFiles:
-    """Return the means to reach a location with pyarrow. See `delta_location` for the session and the errors.
+    """Return an `ArrowFiles`, with which Spark tasks can open the pyarrow file system of a location.
 
-    `lasting` is for tasks that can run for hours. It also refuses the credentials that only Hadoop has or renews.
+    The session is used, and errors are raised, as in `delta_location`.
+
+    Set `lasting` for tasks that may run for hours. `OptionError` is then also raised if only Hadoop has the
+    credentials, or if they would need to be renewed.
     """
     if location.is_local:
         return ArrowFiles()
@@ -77,10 +86,12 @@ def arrow_files(location: Location, spark: "SparkSession | None" = None, *, last
 
 
 def delta_location(location: Location, spark: "SparkSession | None" = None) -> tuple[str, dict[str, str]]:
-    """Return the URI and the storage options for deltalake. The options contain the keys.
+    """Return the URI and storage options, including secret keys, with which deltalake opens a location.
 
-    Without a session, only the environment counts. A role's credentials expire, so call this again for each batch.
-    Raises `OptionError` if only Hadoop can reach the location, or `StorageError`.
+    Without a Spark session, the settings come only from environment variables. The credentials of an IAM role expire,
+    so call this again for each batch.
+
+    Raises `OptionError` if only Hadoop can access the location, or `StorageError`.
     """
     if location.is_local:
         return f"file://{quote(str(location.path))}", {}
@@ -105,7 +116,10 @@ def delta_location(location: Location, spark: "SparkSession | None" = None) -> t
 
 
 def s3_access(location: Location, spark: "SparkSession | None") -> S3Access:
-    """Return the endpoint and the credentials for a location that is not local. Raises as `delta_location` does."""
+    """Return the S3 endpoint and credentials for a location, from the Spark session or the environment.
+
+    Raises the same errors as `delta_location`.
+    """
     if location.file_system:
         raise OptionError(
             f"{location} is accessed without Hadoop, which leaves no client for {location.file_system}: "

@@ -1,11 +1,13 @@
-"""Azure Blob Storage and Google Cloud Storage, which differ from S3 in these cases:
+"""Access to Azure Blob Storage and Google Cloud Storage.
 
-- Google compares generations, and ignores an ETag in a write.
+They are handled like S3, except for these differences:
+
+- Google's conditional writes compare an object's generation number, and ignore its ETag.
 - With a hierarchical namespace, Azure keeps a directory after its last file is deleted.
-- Azure can finish a copy after it has answered, so a move could delete the only complete file. Delta tables move
-  nothing. Plain Parquet output does, and is refused.
-- Where Spark has the cloud's Hadoop connector, that has always served everything but Delta tables, with its own
-  credentials. It keeps doing so.
+- Azure may still be copying a file after it has responded, so a move could delete the only complete copy. Plain Parquet
+  output needs to move files, and is therefore not supported. Delta tables need no moves.
+- If Spark has the cloud's Hadoop connector, that connector and its credentials are used for everything except Delta
+  tables, as in earlier releases.
 """
 
 import os
@@ -26,7 +28,7 @@ if TYPE_CHECKING:
 
 
 class CloudStorage(S3Storage):
-    """The objects of one container or bucket."""
+    """Storage in one Azure container or Google Cloud Storage bucket."""
 
     def __init__(self, location: Location) -> None:
         """Check the endpoint, the credentials and the bucket. Raises `OptionError` or `StorageError`."""
@@ -35,20 +37,31 @@ class CloudStorage(S3Storage):
         super().__init__(cloud_access(location), location)
 
     def directories(self, directory: Location) -> list[str]:
-        """List the common prefixes that have a file."""
+        """Return the names of a directory's subdirectories, leaving out the empty ones that Azure keeps."""
         names = self.prefixes(directory)
         return [name for name in names if self.is_directory(directory / name)] if is_azure(directory.uri) else names
 
     def prefixes(self, directory: Location) -> list[str]:
-        """List all common prefixes. Looking for a file in each would list up to 5,000 of its names."""
+        """Return the names of a directory's subdirectories. On Azure, these may include empty ones.
+
+        Empty ones are not filtered out, because that takes a listing of up to 5,000 names for each subdirectory.
+        """
         return super().directories(directory)
 
     def move(self, source: Location, target: Location) -> None:
-        """Raise `OptionError`."""
+        """Raise `OptionError`.
+
+        Only plain Parquet output needs to move files, and that output is not supported on Azure or Google Cloud
+        Storage.
+        """
         raise _parquet_error(target)
 
     def lock(self, directory: Location) -> AbstractContextManager[Callable[[], None]]:
-        """Raise `OptionError`, since only plain Parquet output takes a lock."""
+        """Raise `OptionError`.
+
+        Only plain Parquet output needs directory locks, and that output is not supported on Azure or Google Cloud
+        Storage.
+        """
         raise _parquet_error(directory)
 
 
@@ -61,7 +74,11 @@ def cloud_access(location: Location) -> CloudAccess:
 
 
 def is_served_by_connector(spark: "SparkSession | None", location: Location) -> bool:
-    """Return whether Spark has the cloud's connector, and Forebay's own client finds no Delta table there."""
+    """Return whether to access an Azure or Google Cloud location through Hadoop, not Forebay's own client.
+
+    Hadoop is used if Spark has the connector for that cloud. The exception is a location where Forebay's own client can
+    see a Delta table.
+    """
     if spark is None or not has_connector(spark, location):
         return False
     try:
@@ -71,14 +88,20 @@ def is_served_by_connector(spark: "SparkSession | None", location: Location) -> 
 
 
 def lacks_connector(spark: "SparkSession", location: Location) -> bool:
-    """Return whether a location is out of reach for Spark's own reader, or its settings are unknown."""
+    """Return whether Spark may lack the Hadoop connector that it needs to read a location.
+
+    With Spark Connect this cannot be checked, so the result is True for every location that is not local.
+    """
     if not has_jvm(spark):
         return not location.is_local
     return location.is_azure_or_google and not has_connector(spark, location)
 
 
 def check_connector(spark: "SparkSession", location: Location, purpose: str) -> None:
-    """Raise `OptionError` if Spark's own reader lacks the connector for a location on Azure or Google."""
+    """Raise `OptionError` if Spark lacks the Hadoop connector for an Azure or Google Cloud location.
+
+    `purpose` names the operation that needs the connector, for the error message.
+    """
     if lacks_connector(spark, location):
         library = "hadoop-azure" if is_azure(location.uri) else "hadoop-gcp (before Hadoop 3.5, gcs-connector)"
         raise OptionError(
@@ -88,7 +111,7 @@ def check_connector(spark: "SparkSession", location: Location, purpose: str) -> 
 
 
 def check_parquet_output(location: Location) -> None:
-    """Raise `OptionError` for a location that cannot take plain Parquet output."""
+    """Raise `OptionError` for an Azure or Google Cloud location, where plain Parquet output is not supported."""
     if location.is_azure_or_google:
         raise _parquet_error(location)
 

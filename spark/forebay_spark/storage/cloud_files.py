@@ -13,7 +13,10 @@ from forebay.runtime.object_storage.transfer import MIN_PART_BYTES, RangeReader,
 
 
 class CloudFiles:
-    """The objects of one container or bucket. A path begins with a slash. Methods raise `OSError`."""
+    """An Arrow-style file system for one Azure container or Google bucket.
+
+    Paths begin with a slash. Methods raise `OSError`.
+    """
 
     def __init__(self, access: CloudAccess) -> None:
         self._uri = access.uri
@@ -33,12 +36,15 @@ class CloudFiles:
         return pa.PythonFile(RangeReader(self._store, path[1:], size, self._uri), "r")
 
     def open_output_stream(self, path: str) -> Any:
-        """Return a file that appears when it is closed."""
+        """Open an object for writing. It becomes visible in the bucket only when the stream is closed."""
         return pa.PythonFile(_Output(Upload(self._store, path[1:], MIN_PART_BYTES, self._uri)), "w")
 
 
 class _Output:
-    """Unlike an `io.IOBase`, it is not closed when it is collected, which would publish a part of a file."""
+    """A writable stream that completes an upload when it is closed.
+
+    Unlike an `io.IOBase`, it is not closed on garbage collection, which would publish a partial file.
+    """
 
     def __init__(self, upload: Upload) -> None:
         self._upload = upload

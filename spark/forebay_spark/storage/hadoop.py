@@ -1,4 +1,8 @@
-"""Hadoop's file systems: schemes without a client of ours, and S3 with settings that only S3A understands."""
+"""Accesses files through Hadoop's file systems in Spark's JVM.
+
+This is used for URI schemes for which Forebay has no client, and for S3 if the settings work only with Hadoop's S3A
+connector.
+"""
 
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, closing, contextmanager, suppress
@@ -25,7 +29,10 @@ PROBE_SETTINGS = {
     "fs.s3a.connection.establish.timeout": "15s",
     "fs.s3a.connection.timeout": "15s",
 }
-"""With the default retries, which suit a running job, a wrong endpoint would take minutes to report."""
+"""S3A settings with few retries, for the first check of a bucket.
+
+With the defaults, which suit a running job, a wrong endpoint would take minutes to report.
+"""
 S3A_REMEDIES = {
     "ClassNotFoundException": INSTALL_REMEDY,
     "UnknownStoreException": REMEDIES["NoSuchBucket"],
@@ -76,7 +83,7 @@ class HadoopStorage(Storage):
         return sorted(found)
 
     def directories(self, directory: Location) -> list[str]:
-        """List one level."""
+        """Return the sorted names of a directory's immediate subdirectories."""
         with suppress(FileNotFoundError), converted(f"list {directory}"):
             listing = self._files.listStatus(self._path(directory))
             return sorted(status.getPath().getName() for status in listing if status.isDirectory())
@@ -109,7 +116,11 @@ class HadoopStorage(Storage):
         return None
 
     def read_versioned(self, file: Location) -> tuple[bytes, str]:
-        """Ask for the version first, so that a write in between makes it stale. Only S3 has versions."""
+        """Return a file's contents and its version. The version is empty unless the file is on S3.
+
+        The version is read before the contents. If the file changes in between, the version is outdated, so a later
+        conditional write fails safely.
+        """
         if not self._is_s3:
             return self.read(file), ""
         if (version := self.version(file)) is None:
@@ -117,7 +128,7 @@ class HadoopStorage(Storage):
         return self.read(file), version
 
     def replace(self, file: Location, data: bytes, version: str | None) -> str:
-        """Upload the object with S3A's conditional overwrite."""
+        """Overwrite an S3 object through Hadoop if it still has `version`, and return its new version."""
         with self._created_if_unchanged(file, version) as stream:
             stream.write(data)
         # S3A does not return the new version, and the current one could be another run's.
@@ -127,7 +138,11 @@ class HadoopStorage(Storage):
         return written
 
     def move_if_unchanged(self, source: Location, target: Location, version: str | None) -> None:
-        """Stream the object within the JVM, because passing it to Python takes several times its size in memory."""
+        """Move an object, on the condition that the target still has the given version.
+
+        The data is copied within the JVM, because passing it through Python would take several times its size in
+        memory.
+        """
         with converted(f"read {source}"):
             contents = self._files.open(self._path(source))
         with closing(contents), self._created_if_unchanged(target, version) as stream:
@@ -136,7 +151,11 @@ class HadoopStorage(Storage):
 
     @contextmanager
     def _created_if_unchanged(self, file: Location, version: str | None) -> Iterator[Any]:
-        """Provide a stream whose contents replace the object at the end of the block. Raises like `replace`."""
+        """Yield an output stream whose contents become the S3 object `file` when the `with` block exits normally.
+
+        Raises `ConflictError` if the object's current version (ETag) is not `version`. If `version` is None, the object
+        must not exist yet.
+        """
         self._require_s3(file)
         try:
             with converted(f"write {file}"):
@@ -179,17 +198,20 @@ class HadoopStorage(Storage):
             self._files.delete(self._path(location), True)
 
     def lock(self, directory: Location) -> AbstractContextManager[Callable[[], None]]:
-        """Hold a lease."""
+        """Lock a directory on S3 with a lease, which is renewed during the block."""
         self._require_s3(directory)
         return lease.hold_lease(self, directory, lease.DURATION)
 
     def check_writable(self, directory: Location) -> None:
-        """Refuse a file system to which no job may commit. Raises `OptionError`."""
+        """Check that a directory is writable. Raises `OptionError` unless it is on S3."""
         self._require_s3(directory)
         super().check_writable(directory)
 
     def check_fencing(self, directory: Location) -> None:
-        """Refuse a file system without conditional writes. Raises `OptionError` or `UnfencedError`."""
+        """Check that the storage supports conditional writes, which keep two jobs from overwriting each other.
+
+        Raises `OptionError` or `UnfencedError` if it does not.
+        """
         self._require_s3(directory)
         super().check_fencing(directory)
 

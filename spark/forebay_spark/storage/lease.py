@@ -1,7 +1,10 @@
-"""A lock for object storage, which has no file locks: a lease that its holder renews by rewriting an object.
+"""A lock for directories in object storage, which has no file locks.
 
-A run writes its own object and then lists the others. Listings are strongly consistent, so of two runs at least one
-sees the other. Only the server's timestamps and each run's monotonic clock are compared, so clocks may differ.
+The lock is a lease: an object that its holder rewrites regularly. To acquire it, a process writes its own lease object
+and then lists those of other processes. Listings are strongly consistent, so if two processes compete, at least one
+sees the other.
+
+The machines' clocks need not agree, because only the server's timestamps and each process's monotonic clock are used.
 """
 
 import threading
@@ -15,12 +18,15 @@ from forebay_spark.runtime.locations import Location
 from forebay_spark.storage.base import LOCK, Storage
 
 DURATION = 30.0
-"""Seconds without renewal after which another run may take over."""
+"""Seconds after its last renewal at which a lease expires, so that another process may take the lock."""
 
 
 @contextmanager
 def hold_lease(storage: Storage, directory: Location, duration: float) -> Iterator[Callable[[], None]]:
-    """Implement `Storage.lock`. After a run was killed, this waits for up to `duration` seconds."""
+    """Lock a directory with a lease file, which a background thread renews during the `with` block.
+
+    If a killed job has left its lease behind, this waits up to `duration` seconds for that lease to expire.
+    """
     lease = _Lease(storage, directory, duration)
     released = threading.Event()
 
@@ -51,7 +57,10 @@ class _Lease:
         self.file = directory / LOCK / uuid.uuid4().hex
 
     def acquire(self) -> None:
-        """Wait until all other leases have expired. Raises `BusyError` as soon as one is renewed."""
+        """Acquire the lock, first waiting for the leases of all other processes to expire.
+
+        Raises `BusyError` as soon as another process creates or renews a lease.
+        """
         first: dict[Location, float] | None = None
         while True:
             self.renew()
@@ -76,7 +85,7 @@ class _Lease:
         self._renewed = began
 
     def check(self) -> None:
-        """Raise `BusyError` unless the lease is valid for a while yet."""
+        """Raise `BusyError` if the lease on the directory has lapsed or is about to expire."""
         if self._lapsed or self._is_stale():
             raise BusyError(f"the lock on {self._directory} expired because it could not be renewed: run the job again")
 

@@ -16,7 +16,7 @@ from forebay_spark.runtime.locations import Location
 from forebay_spark.storage.base import LOCK, ConflictError, FileInfo, Storage
 
 REPLACE_TIMEOUT = 30.0
-"""Seconds to wait for another process that is replacing the same file."""
+"""Maximum seconds that a conditional write waits while another process is replacing the same file."""
 
 
 class LocalStorage(Storage):
@@ -41,7 +41,11 @@ class LocalStorage(Storage):
         return sorted(found)
 
     def directories(self, directory: Location) -> list[str]:
-        """Scan the directory. A broken link counts, so that `files` reports a partition on a missing disk."""
+        """Return the names of a directory's subdirectories.
+
+        Broken symbolic links are included. If a partition links to a disk that is missing, `files` then fails on it
+        instead of skipping it silently.
+        """
         try:
             with os.scandir(directory.path) as listing:
                 return sorted(entry.name for entry in listing if not entry.is_file())
@@ -55,29 +59,32 @@ class LocalStorage(Storage):
         return Path(file.path).read_bytes()
 
     def write(self, file: Location, data: bytes) -> None:
-        """Write a hidden file and rename it."""
+        """Create or replace a file atomically, by writing a hidden temporary file and renaming it."""
         with _hidden_file(file, data) as fresh:
             self.move(fresh, file)
 
     def version(self, file: Location) -> str | None:
-        """Hash the file. Inode numbers and timestamps can repeat."""
+        """Return the file's hash as its version, or None if it is missing. Inode numbers and timestamps can repeat."""
         with suppress(FileNotFoundError), Path(file.path).open("rb") as opened:
             return _version_of(opened)
         return None
 
     def read_versioned(self, file: Location) -> tuple[bytes, str]:
-        """Read and hash the file."""
+        """Return the file's contents, and their SHA-256 hash as the file's version."""
         data = self.read(file)
         return data, hashlib.sha256(data).hexdigest()
 
     def replace(self, file: Location, data: bytes, version: str | None) -> str:
-        """Write a hidden file and move it into place."""
+        """Write a file atomically if it still has `version`, and return its new version.
+
+        The data is written to a hidden temporary file, which is then moved into place.
+        """
         with _hidden_file(file, data) as fresh:
             self.move_if_unchanged(fresh, file, version)
         return hashlib.sha256(data).hexdigest()
 
     def move_if_unchanged(self, source: Location, target: Location, version: str | None) -> None:
-        """Compare and rename while the target is locked."""
+        """Rename a file if the target still has the given version, comparing while the target is locked."""
         if version is None:
             self._move_if_absent(source, target)
             return
@@ -131,7 +138,7 @@ class LocalStorage(Storage):
 
     @contextmanager
     def lock(self, directory: Location) -> Iterator[Callable[[], None]]:
-        """Hold a file lock, which lasts as long as the process."""
+        """Hold a file lock during the block. It cannot be lost while the process runs."""
         _make_directory(Path(directory.path))
         with Path(directory.path, LOCK).open("ab") as file:
             try:
@@ -167,9 +174,10 @@ def _lock_briefly(file: IO[bytes], location: Location) -> None:
 
 
 def _walk(directory: Path) -> Iterator[Path]:
-    """Yield what is below a directory. A partition (`NAME=VALUE`) may be a link, and must be readable.
+    """Yield the paths of all files below a directory, recursively.
 
-    `Path.rglob` skips links and unreadable directories, so their rows would be missing without an error.
+    A partition directory (`NAME=VALUE`) may be a symbolic link, and causes an error if it cannot be read. `Path.rglob`
+    is not used because it silently skips links and unreadable directories, so rows would go missing.
     """
     try:
         with os.scandir(directory) as listing:

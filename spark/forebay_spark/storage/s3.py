@@ -24,8 +24,10 @@ if TYPE_CHECKING:
     from obstore import ObjectMeta, PutMode
 
 RETRYABLE = (0, 408, 409, 429, 500, 502, 503, 504)
-"""0 stands for no answer. S3 answers 409 during another conditional write of the same object, and
-Google 429 to a second write within a second."""
+"""The HTTP statuses after which a conditional write is retried. 0 stands for no response.
+
+S3 returns 409 during another conditional write of the same object, and Google 429 for a second write within a second.
+"""
 SMALL_BYTES = 1 << 20
 
 
@@ -50,7 +52,7 @@ class S3Storage(Storage):
         self._without_retries = self._open_bucket(retries=0, request_bytes=SMALL_BYTES)
 
     def exists(self, location: Location) -> bool:
-        """Return whether there is an object with this key or prefix."""
+        """Return whether the location exists, either as an object or as a directory with objects in it."""
         return self.is_directory(location) or self.version(location) is not None
 
     def is_directory(self, location: Location) -> bool:
@@ -62,7 +64,7 @@ class S3Storage(Storage):
         with converted(f"list {directory}"):
             entries = self._store.list(_key(directory)).collect()
         bucket = replace(directory, path=PurePosixPath("/"))
-        found = [FileInfo(bucket / each["path"], each["size"], each["last_modified"].timestamp()) for each in entries]
+        found = [FileInfo(bucket / item["path"], item["size"], item["last_modified"].timestamp()) for item in entries]
         parents = {directory, *(file.location.parent for file in found)}
         # obstore drops the slash that ends a marker's key, so there is no object with the key that it lists.
         # See https://github.com/apache/arrow-rs-object-store/issues/511.
@@ -90,18 +92,24 @@ class S3Storage(Storage):
         return (found[self._version_key] or "") if (found := self._head(file)) else None
 
     def read_versioned(self, file: Location) -> tuple[bytes, str]:
-        """Download the object."""
+        """Download the object, and return its contents and its version."""
         with converted(f"read {file}"):
             response = self._store.get(_key(file))
             version = response.meta[self._version_key] or ""
             return bytes(response.bytes()), version
 
     def replace(self, file: Location, data: bytes, version: str | None) -> str:
-        """Upload the object with a condition on its version."""
+        """Overwrite an S3 object if it still has `version` (its ETag), and return its new version.
+
+        If `version` is None, the object must not exist yet.
+        """
         return self._put_if(file, memoryview(data), version)
 
     def move_if_unchanged(self, source: Location, target: Location, version: str | None) -> None:
-        """Download and upload the object, because few servers apply a condition to the target of a copy."""
+        """Move an object, on the condition that the target still has the given version.
+
+        The object is downloaded and uploaded again, because few servers support such a condition on a server-side copy.
+        """
         with tempfile.TemporaryFile() as file:
             with converted(f"read {source}"):
                 file.writelines(self._store.get(_key(source)))
@@ -111,7 +119,7 @@ class S3Storage(Storage):
         self._delete_object(source)
 
     def move(self, source: Location, target: Location) -> None:
-        """Copy the object, verify that, and delete the source."""
+        """Move an S3 object: copy it, check that the copy exists with the right size, and delete the original."""
         action = f"move {source} to {target}"
         original = self._head(source)
         with converted(action):
@@ -128,12 +136,15 @@ class S3Storage(Storage):
         self._delete_object(source)
 
     def delete(self, location: Location) -> None:
-        """Delete the objects with this prefix, or else the one with this key. Markers of directories remain."""
-        for file in [each.location for each in self.files(location)] or [location]:
+        """Delete all objects in a directory, or the single object at the location if there are none.
+
+        The empty objects that other clients create to represent directories are not deleted.
+        """
+        for file in [info.location for info in self.files(location)] or [location]:
             self._delete_object(file)
 
     def lock(self, directory: Location) -> AbstractContextManager[Callable[[], None]]:
-        """Hold a lease."""
+        """Lock a directory with a lease, which is renewed during the block."""
         return lease.hold_lease(self, directory, lease.DURATION)
 
     def _check_server(self, location: Location) -> None:
@@ -141,7 +152,11 @@ class S3Storage(Storage):
             confirm_empty_listing(self._store, f"{_key(location)}/", f"list {location}")
 
     def _put_if(self, file: Location, contents: memoryview, version: str | None) -> str:
-        """Repeat a conditional write here, because obstore would not tell that a conflict followed a lost answer."""
+        """Write an object if it still has the given version, and return its new version.
+
+        This method retries failed requests itself, instead of leaving that to obstore. If a successful write's response
+        is lost, the retry conflicts with that write, and obstore would report this as an ordinary conflict.
+        """
         mode = cast("PutMode", "create" if version is None else {self._version_key: version})
         store = self._without_retries if len(contents) <= SMALL_BYTES else self._open_bucket(0, len(contents))
         attempt = 0

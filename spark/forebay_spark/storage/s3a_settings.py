@@ -1,4 +1,4 @@
-"""The S3 settings of a Spark session: Hadoop's own, completed from the environment."""
+"""Reads a Spark session's S3 settings from Hadoop, and fills in missing ones from environment variables."""
 
 import os
 from dataclasses import replace
@@ -24,10 +24,13 @@ S3A_ONLY = (
     "fs.s3a.server-side-encryption-algorithm",
     "fs.s3a.signing-algorithm",
 )
-"""Settings that change requests in ways that the other clients do not follow."""
+"""The Hadoop S3A settings that Forebay's other S3 clients, such as Arrow's, cannot apply to their requests."""
 _KEY_PROVIDERS = (".SimpleAWSCredentialsProvider", ".TemporaryAWSCredentialsProvider")
 _ENVIRONMENT = "the AWS_ variables"
-"""The source that Hadoop records for our settings. Spark names the variable for those that it copies itself."""
+"""The source label that Hadoop records for the settings that Forebay takes from the environment.
+
+When Spark copies a setting from the environment, its label names the variable instead.
+"""
 
 
 class S3aSettings:
@@ -48,16 +51,22 @@ class S3aSettings:
         self._values = self._with_prefix("fs.s3a.") | self._with_prefix(scope)
         has_own_provider = self._values[PROVIDER] != s3_settings(os.environ)[PROVIDER]
         self.role = () if has_own_provider else access_from_environment(os.environ).role
-        """The role whose credentials are renewed without Hadoop."""
+        """The AWS role that the environment specifies, whose credentials Forebay renews itself.
+
+        It is empty if there is none, or if the Spark session configures its own credentials provider.
+        """
 
     @property
     def s3a_only(self) -> list[str]:
-        """The names of the settings in effect that only S3A can apply."""
+        """The names of the session's S3 settings that work only with Hadoop's S3A connector, not other clients."""
         return [name for name in S3A_ONLY if self._values.get(name, "").lower() not in ("", "false")]
 
     @property
     def has_fixed_keys(self) -> bool:
-        """Whether the settings contain the keys. Otherwise a provider obtains and renews them."""
+        """Whether the S3 settings contain static access keys.
+
+        If they do not, a Hadoop credentials provider obtains and renews the keys.
+        """
         return self._values[PROVIDER].endswith(_KEY_PROVIDERS) and bool(self._values.get("fs.s3a.secret.key"))
 
     def access(self) -> S3Access:

@@ -11,9 +11,9 @@ from forebay_spark.verify.result import FileResult, Problem, VerifyResult
 T = TypeVar("T")
 
 ORPHAN = "orphan"
-"""Problem: the index holds a message that no owner references, so it would never be deleted."""
+"""Problem: the index holds a message that no queue or peer references, so it would never be deleted."""
 LEAKED = "leaked"
-"""Problem: an owner references a message that is not stored."""
+"""Problem: a queue or peer references a message that is not stored."""
 MISCOUNTED = "miscounted"
 """Problem: the index's reference count differs from the actual number of references."""
 MAX_REPORTED = 1000
@@ -21,7 +21,10 @@ MAX_REPORTED = 1000
 
 
 class MessageLocation(NamedTuple):
-    """A message ID and, if known, its actual or indexed location."""
+    """A message's ID, with the file number and byte offset of its stored body if these are known.
+
+    The location comes from the message file itself, or from the store's index.
+    """
 
     id: bytes
     file: int | None
@@ -58,22 +61,25 @@ class Findings:
     """The findings of one or more tasks. Instances can be added together."""
 
     live: Mapping[int, int] = field(default_factory=dict)
-    """Bytes of referenced records, by file number."""
+    """For each message file, by number, the bytes of the records whose messages are still referenced."""
     messages: int = 0
     """Number of messages that are both referenced and stored."""
     problems: Mapping[str, int] = field(default_factory=dict)
     """Number of messages with each kind of problem."""
     examples: Mapping[str, tuple[MessageLocation, ...]] = field(default_factory=dict)
-    """Some of the affected messages, by kind of problem."""
+    """For each kind of problem found in the message store, a sample of the messages that have it."""
     damaged: Mapping[int, int] = field(default_factory=dict)
     """Number of damaged ranges by file number, excluding torn writes."""
     torn: int = 0
     ranges: tuple[DamagedRange, ...] = ()
     """Some of the damaged ranges and torn writes."""
     damage: frozenset[str] = frozenset()
-    """Descriptions of damage outside the message files."""
+    """Descriptions of damage in the store's other files, such as queue indexes and logs.
+
+    Damage in the files of message bodies is recorded separately.
+    """
     deleted_files: frozenset[int] = frozenset()
-    """Files that were deleted before they could be read."""
+    """The numbers of the message files that were deleted before they could be read."""
 
     def __add__(self, other: "Findings") -> "Findings":
         kinds = self.examples.keys() | other.examples.keys()
@@ -90,7 +96,10 @@ class Findings:
         )
 
     def result(self, sizes: Mapping[int, int]) -> VerifyResult:
-        """Derive the final result. `sizes` is the size of each message file, by number."""
+        """Build the final report on a message store from these findings, which combine those of all Spark tasks.
+
+        `sizes` has the size of each message file, by number.
+        """
         lost = dict(self._lost())
         # A torn write is harmless, unless an owner references the message: then it was complete once.
         corrupted = {damaged_range for damaged_range in lost.values() if damaged_range.is_torn}
@@ -109,7 +118,7 @@ class Findings:
         )
 
     def _lost(self) -> Iterator[tuple[MessageLocation, DamagedRange]]:
-        """Yield the messages that are missing because their record is damaged."""
+        """Yield each referenced message whose body is lost to file damage, with the damaged byte range."""
         by_id = {damaged_range.id: damaged_range for damaged_range in self.ranges if damaged_range.id}
         by_file: defaultdict[int | None, list[DamagedRange]] = defaultdict(list)
         for damaged_range in self.ranges:

@@ -40,25 +40,38 @@ from forebay_spark.verify.rows import (
 MAX_RESCANS = 10
 """Maximum passes over the message files while garbage collection keeps moving records to new ones."""
 PARTS_PER_CORE = 2
-"""Table parts and message buckets per core; enough for all cores to finish at about the same time."""
+"""Number of Spark tasks per core, both for reading the message store and for checking the messages.
+
+This is enough for all cores to finish at about the same time.
+"""
 FLUSH_ROWS = 1 << 20
 """Approximate number of rows that a task buffers before it emits them."""
 MAX_BUCKET_BYTES = 1 << 30
-"""Bytes of message files per bucket, so that a bucket's rows fit in a worker's memory."""
+"""Bytes of message files for each shuffle partition (bucket) of the verification.
+
+The limit ensures that the data about one partition's messages fits in a worker's memory.
+"""
 BucketedRows = RDD[tuple[int, PackedRows | Findings]]
-"""Task output by bucket number. Findings that concern no particular message go to bucket 0."""
+"""The RDD that the read stage of a verification produces, as (bucket number, data) pairs.
+
+The data is either rows about messages, assigned to buckets by message ID, or a report of damage. Reports that concern
+no particular message go to bucket 0.
+"""
 
 
 @dataclass(frozen=True)
 class ReadTask:
-    """One part of a table for a task to read."""
+    """A Spark task that reads one part of a message store for verification, such as some message files."""
 
     kind: RowKind
     table: MessageTable
     part: object
 
     def run(self, buckets: int) -> Iterator[tuple[int, PackedRows | Findings]]:
-        """Read the part and yield its rows and findings by bucket."""
+        """Read this task's part of a table, and yield its rows, divided into `buckets` by message ID.
+
+        Findings about damage are yielded for bucket 0.
+        """
         rows: list[Rows] = [np.empty(0, ROW)]
         buffered = 0
         with collection_paused():
@@ -110,7 +123,10 @@ class StoreInspection:
             bucketed.unpersist()
 
     def _inspect_stopped(self) -> Findings:
-        """Check a cleanly stopped store. Nothing changes, so all tables, including the index, are read in parallel."""
+        """Verify a message store that was shut down cleanly.
+
+        Its files do not change, so the message files, the references and the index are all read in parallel.
+        """
         references = self._owners(RowKind.OWNERS) + self._tasks(RowKind.COUNTED, MessageSnapshot(self._directory))
         # Alternating keeps both the disk and the cores busy: the message files need the one, the references the other.
         work = [task for task in chain.from_iterable(zip_longest(self._records(0), references)) if task]
@@ -119,9 +135,10 @@ class StoreInspection:
             return self._check(ReferenceChecker(owners_read_twice=False, has_index=True), bucketed)
 
     def _inspect_running(self) -> Findings:
-        """Check a store that may be changing.
+        """Verify a message store whose service may be running.
 
-        References are read before and after the message files. A message referenced both times must be in the files.
+        The references to messages are read twice: before and after the message files. A message is expected to be in
+        the files only if it is referenced both times.
         """
         bucketed, _ = self._read(self._owners(RowKind.OWNERS))
         records = list(self._all_records())
@@ -131,7 +148,11 @@ class StoreInspection:
         )
 
     def _all_records(self) -> Iterator[BucketedRows]:
-        """Read the message files, then any newer ones that garbage collection has moved records to meanwhile."""
+        """Read the records in all message files.
+
+        In a running store, garbage collection may move records to new files during the read. The new files are then
+        read in further passes.
+        """
         first = 0
         for _ in range(MAX_RESCANS):
             sizes = {number: size for number, size in self._directory.sizes().items() if number >= first}
@@ -156,7 +177,10 @@ class StoreInspection:
         return [ReadTask(kind, table, part) for part in table.parts(self._parts)]
 
     def _read(self, work: list[ReadTask]) -> tuple[BucketedRows, Findings]:
-        """Read and cache the rows now, and also return the findings that concern no particular message."""
+        """Run the Spark tasks that read the message store, and cache their output on the executors' disks.
+
+        Return the cached RDD, and the reports of damage that concern no particular message.
+        """
         bucketed, done = self._distribute(work)
         self._persisted.append(bucketed.persist(StorageLevel.DISK_ONLY))
         with progress("parts", len(work), lambda: done.value):

@@ -14,14 +14,20 @@ Mask = NDArray[np.bool_]
 
 @dataclass(frozen=True)
 class ReferenceChecker:
-    """Checks each message's references against its records and its index entry."""
+    """Checks that the references to each message agree with its stored records and its index entry."""
 
     owners_read_twice: bool
-    """The references were read twice, and a message counts as referenced only if both reads found it."""
+    """Whether the references to messages (from queues or peers) were read twice, as for a running store.
+
+    If so, a message counts as referenced only if both reads found a reference to it.
+    """
     has_index: bool
 
     def check(self, batches: Iterable[Rows]) -> Findings:
-        """Check a set of messages. `batches` must contain every row of each message."""
+        """Compare the references, stored records and index entries of some messages, and return the problems.
+
+        `batches` must contain all of that data for each message in it.
+        """
         groups = _MessageGroups(np.concatenate(list(batches)))
         owners, counted = groups.total(RowKind.OWNERS), groups.total(RowKind.COUNTED)
         is_owned = owners > 0
@@ -48,10 +54,16 @@ class _MessageGroups:
         rows = _by_message(rows)
         self._rows = rows
         self._groups = np.concatenate(([0], np.cumsum(_differs(rows["high"]) | _differs(rows["low"]))))
-        """The number of each row's message. Groups are small, for which `ufunc.at` is faster than `reduceat`."""
+        """For each row, the index of the message that it belongs to.
+
+        A message has few rows, so `ufunc.at` is faster than `reduceat` for aggregating them.
+        """
         self._count = int(self._groups[-1]) + 1
         self.newest = rows.take(self._newest())
-        """The row with the highest stamp for each message. This is a record if the message has one."""
+        """For each message, its row with the highest `stamp`.
+
+        If the message is stored, this row describes its newest record in the message files.
+        """
 
     def _newest(self) -> NDArray[np.int64]:
         stamps = self._rows["stamp"].copy()
@@ -63,7 +75,7 @@ class _MessageGroups:
         return indexes
 
     def total(self, kind: RowKind) -> NDArray[np.int64]:
-        """Return each message's sum of references of one kind."""
+        """Return each message's total reference count, summed over its rows that have the given `kind`."""
         sums = np.zeros(self._count, np.int64)
         np.add.at(sums, self._groups, self._rows["value"] * (self._rows["kind"] == kind))
         return sums
@@ -81,7 +93,11 @@ class _MessageGroups:
 
 
 def _by_message(rows: Rows) -> Rows:
-    """Return the rows grouped by ID. Sorting by half of the ID is much faster and nearly always enough."""
+    """Return the rows sorted so that those with the same message ID are adjacent.
+
+    Sorting by the low half of the ID alone is much faster. The whole ID is used only if two different IDs share that
+    half.
+    """
     rows = rows.take(np.argsort(rows["low"]))
     if np.any(_differs(rows["high"]) & ~_differs(rows["low"])):
         return rows.take(np.lexsort((rows["low"], rows["high"])))

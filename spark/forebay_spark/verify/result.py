@@ -17,18 +17,18 @@ class FileResult(NamedTuple):
     number: int
     size: int
     live: int
-    """Bytes of referenced records."""
+    """Bytes of the records in this file whose messages are still referenced."""
     damaged: int
-    """Number of damaged ranges."""
+    """Number of damaged byte ranges in this message file."""
 
     @property
     def garbage(self) -> int:
-        """Bytes that are no longer referenced."""
+        """Bytes of this message file that hold no referenced message, not counting the file's header."""
         return max(self.size - FILE_HEAD_SIZE - self.live, 0)
 
 
 class Problem(NamedTuple):
-    """One problem found in the store."""
+    """One problem that the verification has found in a message store, such as a missing message."""
 
     kind: str
     description: str

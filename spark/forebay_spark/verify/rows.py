@@ -1,4 +1,7 @@
-"""A common NumPy row format for records, references and index entries, packed for the shuffle."""
+"""Defines one NumPy row format for the facts that verifying a message store collects about messages.
+
+A row describes a stored record, references or an index entry. Rows are packed for Spark's shuffle.
+"""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -28,7 +31,10 @@ ROW = np.dtype(
         ("kind", "u1"),
     ]
 )
-"""One fact about a message. `high` and `low` are the halves of its ID, and `value` is a reference count."""
+"""The NumPy record type of one fact about a message, such as its location or a reference to it.
+
+`high` and `low` are the two halves of the message ID, and `value` is a reference count.
+"""
 _HALVES = np.dtype([("high", "<u8"), ("low", "<u8")])
 _NUMBERS = ("stamp", "file", "place", "octets", "value", "kind")
 _ID = np.dtype([("high", ">u8"), ("low", ">u8")])
@@ -40,16 +46,23 @@ _FIELDS = {
 
 
 class RowKind(IntEnum):
-    """The source of a row."""
+    """Says which part of a message store a verification row was read from.
+
+    A row is one fact about a message: references to it from a queue or the feed log, its entry in the index, or its
+    record in a message file.
+    """
 
     OWNERS = 0
-    """References found in the feed log or a queue."""
+    """The row says how often the message is referenced by a queue, or by an Outfeed's log of articles."""
     LATER = 1
-    """References found by the second read."""
+    """The row says how often the message was referenced in a second read of the queues and logs.
+
+    The second read is made if the service may be running, or if its index snapshot is damaged.
+    """
     COUNTED = 2
-    """The location and reference count in the index."""
+    """The row comes from the message store's index, and has the message's location and reference count."""
     RECORD = 3
-    """The location of a valid record."""
+    """The row has the location of a valid record of the message in a message file."""
 
 
 class PackedColumn(NamedTuple):
@@ -61,14 +74,14 @@ class PackedColumn(NamedTuple):
 
 
 class PackedRows(NamedTuple):
-    """Rows in the compact form that is shuffled between tasks."""
+    """Facts about messages (IDs and integer columns), packed to make Spark's shuffle smaller."""
 
     ids: NDArray[np.void]
     numbers: tuple[PackedColumn, ...]
 
 
 def to_rows(batch: MessageColumns | pa.RecordBatch, kind: RowKind) -> Rows:
-    """Convert a batch of a `forebay.messages` table to rows, skipping damaged records."""
+    """Convert a batch from a `forebay.messages` table to an array of `ROW`, skipping damaged records."""
     message_columns = batch if isinstance(batch, MessageColumns) else _to_columns(batch, kind)
     rows = np.zeros(len(message_columns.ids), ROW)
     rows["kind"] = kind
@@ -96,7 +109,7 @@ def _to_columns(batch: pa.RecordBatch, kind: RowKind) -> MessageColumns:
 
 
 def damage_findings(batch: MessageColumns | pa.RecordBatch) -> Findings:
-    """Return the damage that a batch reports."""
+    """Extract the reports of damaged files from a batch of rows that was read from a message store."""
     if isinstance(batch, MessageColumns):
         return Findings()
     names = batch.schema.names

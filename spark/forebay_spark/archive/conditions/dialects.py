@@ -1,4 +1,4 @@
-"""What is known to differ between the SQL of deltalake's versions, and between that and Spark's."""
+"""Describes the known SQL differences between deltalake's versions, and between deltalake and Spark."""
 
 import re
 from itertools import pairwise
@@ -27,7 +27,7 @@ def known_differences(condition: str) -> list[str]:
 
 
 def explain_missing_function(error: str) -> str:
-    """Return the remedy for an error of the engine that another version would not raise, or ""."""
+    """Return the remedy for an error about a hash function that this deltalake version lacks, or else ""."""
     missing = _MISSING_HASH.search(error)
     if not missing:
         return ""

@@ -30,7 +30,10 @@ _SPARK_TOKEN = re.compile(r"[(),]|[^ (),]+")
 _EXACT_SPARK_TOKEN = re.compile(
     rf"<=>|[<>]=?|=|[(),]|AND|OR|NOT|IN|true|false|0|-?[1-9]\d*|{DATE}|[A-Za-z_]\w*{_SPARK_COLUMN_ID.pattern}"
 )
-"""delta-spark logs literals without quotes, so that a string can pass for a column, a number or a subtraction."""
+"""Matches the tokens that can be trusted in a DELETE condition that delta-spark wrote to the Delta log.
+
+delta-spark logs string literals without quotes. A string can therefore look like a column, a number or a subtraction.
+"""
 
 
 class Deletion(NamedTuple):
@@ -38,24 +41,30 @@ class Deletion(NamedTuple):
 
     condition: str
     until_ms: int | None = None
-    """The time of its commit. It does not apply to the messages that were received later."""
+    """Commit time of the DELETE, in ms since the epoch. Messages that were received later are not deleted."""
 
 
 class Doubts(NamedTuple):
-    """Why a valid condition may not mean what its author expects."""
+    """The reasons why a valid condition may not mean what its author expects."""
 
     unchecked: list[str]
-    """Its parts that are outside the checked language."""
+    """Descriptions of the parts of the SQL condition that Forebay has not documented and tested.
+
+    The module `language` defines the supported subset of SQL.
+    """
     readings: list[Reading]
-    """The other readings that can select other rows."""
+    """The alternative interpretations of the condition that can select different rows."""
 
 
 class ConditionError(StorageError):
-    """The log does not state a condition exactly, or deltalake cannot evaluate it."""
+    """A SQL condition cannot be recovered exactly from the Delta log, or deltalake cannot evaluate it."""
 
 
 def logged_deletion(commit: Mapping[str, Any], modified: float) -> Deletion:
-    """Read a commit. Raises `ConditionError`, because a guess could delete other rows."""
+    """Return the SQL condition and the time of the DELETE that a Delta commit records.
+
+    Raises `ConditionError` if the logged condition is ambiguous, because guessing could delete the wrong rows.
+    """
     condition = (commit.get("operationParameters") or {}).get("predicate")
     if str(commit.get("engineInfo") or commit.get("clientVersion")).startswith(("delta-rs", ENGINE)):
         condition = condition or "true"
@@ -85,12 +94,15 @@ def check_condition(schema: pa.Schema, condition: str) -> None:
 
 
 def find_doubts(schema: pa.Schema, condition: str) -> Doubts:
-    """Examine a condition without rows. Raises as `check_condition` does."""
+    """Find the ways in which a SQL condition may select other rows than its author expects.
+
+    This reads no rows. Raises `ConditionError` if the condition is invalid.
+    """
     with _engine(pa.Table.from_pylist([{}], schema)) as engine:
         type_of = cache(partial(_type_of, engine))
         prepared = prepare(condition, schema.names, type_of)
         _matching_rows(engine, prepared)
-        readings = [each for each in Reading if prepare(condition, schema.names, type_of, each) != prepared]
+        readings = [reading for reading in Reading if prepare(condition, schema.names, type_of, reading) != prepared]
         unchecked = find_unchecked(condition, schema.names, type_of)
         if Reading.NULL_ELEMENTS in readings and not unchecked and "NOT" not in map(word, tokenize(condition)):
             readings.remove(Reading.NULL_ELEMENTS)  # with only AND and OR, null and false select the same rows
@@ -98,10 +110,13 @@ def find_doubts(schema: pa.Schema, condition: str) -> Doubts:
 
 
 def remaining_rows(rows: pa.Table, condition: str, reading: Reading | None = None) -> NDArray[np.bool_]:
-    """Return whether each row stays. Raises `ConditionError` or `StorageError`.
+    """Return a mask that is true for each row that the SQL condition does not match.
 
-    This is a query, because deltalake's `delete` ignores the text after a typing error, drops the fraction of a number
-    that is compared with integers, and refuses maps and many functions.
+    The condition is evaluated with a SELECT query, because deltalake's `delete` method has three faults. It ignores the
+    text that follows a typo. It drops the fraction of a number that is compared with integers. It also rejects maps and
+    many functions.
+
+    Raises `ConditionError` or `StorageError`.
     """
     stays = np.ones(len(rows), np.bool_)
     with _engine(rows) as engine:
@@ -113,7 +128,7 @@ def remaining_rows(rows: pa.Table, condition: str, reading: Reading | None = Non
 
 @contextmanager
 def _engine(rows: pa.Table) -> Iterator[QueryBuilder]:
-    """Lend an engine that has the rows, and convert the errors of the block to `ConditionError`."""
+    """Yield a query engine over a temporary table of the rows. Errors in the block become `ConditionError`."""
     with TemporaryDirectory(prefix="forebay-") as directory:
         with delta_errors("examine the rows to delete"):
             write_deltalake(directory, rows.append_column(_INDEX, pa.array(np.arange(len(rows)))))
@@ -141,7 +156,10 @@ def _matching_rows(engine: QueryBuilder, prepared: str) -> NDArray[np.int64]:
 
 
 def _type_of(engine: QueryBuilder, expression: str) -> pa.DataType:
-    """Return the null type for an invalid expression, whose error the whole condition will raise."""
+    """Return the Arrow type of a SQL expression, or the null type if the expression is invalid.
+
+    The error for an invalid expression is raised later, when the whole condition is evaluated.
+    """
     try:
         with delta_errors("examine the condition"):
             query = f"SELECT {expression} FROM {_SCRATCH} LIMIT 0"  # noqa: S608 - the caller's own SQL

@@ -1,7 +1,8 @@
-"""The checked language: the conditions that the manual lists, and whose results a property test verifies.
+"""Defines the subset of SQL that is supported in conditions for deleting rows.
 
-The engine accepts much more, and some of that means something else in other SQL dialects. Add a form here only
-together with its generator in `tests/support/spark/random_conditions.py`.
+The subset consists of the syntax that the manual lists and that a property test verifies. deltalake's SQL engine
+accepts much more, but some of that syntax has a different meaning in other SQL dialects. When you add syntax here, also
+add a test generator for it to `tests/support/spark/random_conditions.py`.
 """
 
 import re
@@ -51,17 +52,20 @@ _VALUES = {
     "time": rf"TIMESTAMP ?{TEXT}|{_NOW}(?: ?[-+] ?{_INTERVAL})?",
     "interval": _INTERVAL,
 }
-"""The first pattern that matches gives the kind of a value."""
+"""Patterns of the constant values, by kind. The first pattern that matches determines the kind."""
 
 
 def unchecked_parts(condition: Expression, type_of: Callable[[Expression], pa.DataType]) -> list[str]:
-    """Describe the parts of a valid condition that are outside the language. Texts are omitted as personal data."""
+    """Describe the parts of a valid condition that are outside the documented and tested subset of SQL.
+
+    String literals are omitted, because they may be personal data.
+    """
     parts = _Checker(type_of).condition(condition)
     return list(dict.fromkeys(" ".join(re.sub(TEXT, "'...'", part).split()) for part in parts))
 
 
 class _Checker:
-    """Its generators yield the unchecked parts."""
+    """Walks a parsed condition, and yields the parts that are outside the documented and tested subset of SQL."""
 
     def __init__(self, type_of: Callable[[Expression], pa.DataType]) -> None:
         self._type_of = type_of
@@ -138,7 +142,7 @@ class _Checker:
 
 
 def _comparable_values(kind: pa.DataType | None) -> set[str]:
-    """Return the kinds of values with which a field may be compared."""
+    """Return the kinds of SQL literal, such as "text", that a column of this type may be compared with."""
     if kind is None:
         return set()
     if kind in TEXT_TYPES:
@@ -170,7 +174,10 @@ def _is_word(part: object, *words: str) -> bool:
 
 
 def _text(expression: Expression) -> str:
-    """Return an expression as it was written, without the details of the comparisons in it."""
+    """Return a shortened SQL text of a parsed expression.
+
+    The right side of a comparison, an IN list and the body of a CASE are replaced with "...".
+    """
     texts = []
     for part in expression:
         match part:

@@ -1,8 +1,9 @@
-"""Finds the comparisons in a SQL condition, and the brackets and CASE expressions that contain them.
+"""Parses a SQL condition far enough to find its comparisons, brackets and CASE expressions.
 
-All other syntax remains a list of tokens, which the engine checks later. Operators bind as they do in the engine,
-except that `IS DISTINCT FROM` ends before AND and OR, as in standard SQL. The engine would take those for a part of its
-right side.
+All other syntax remains a list of tokens, which deltalake's SQL engine checks later.
+
+Operators have the same precedence as in that engine, with one exception. Here the right operand of `IS DISTINCT FROM`
+ends at the next AND or OR, as in standard SQL. The engine would include the AND or OR in that operand.
 """
 
 import re
@@ -30,7 +31,10 @@ _WORDS_AFTER_OPERAND = {"IS", "IN", "BETWEEN", "WHEN", "THEN", "ELSE", "END", *_
 
 @dataclass(frozen=True)
 class Group:
-    """A list in brackets. `function` is the name before parentheses, if there is one."""
+    """A bracketed list of expressions in a SQL condition, such as the arguments of a function.
+
+    `function` is the name before the parentheses, if there is one.
+    """
 
     items: list["Expression"]
     opening: str = "("
@@ -44,7 +48,7 @@ class Group:
 
 @dataclass(frozen=True)
 class Comparison:
-    """Two sides and an operator. BETWEEN becomes two of these."""
+    """A comparison of two expressions. BETWEEN is parsed into two comparisons."""
 
     left: "Expression"
     operator: str
@@ -53,7 +57,7 @@ class Comparison:
 
 @dataclass(frozen=True)
 class Membership:
-    """`subject IN (items)`."""
+    """A test of the form `subject IN (items)`."""
 
     subject: "Expression"
     items: list["Expression"]
@@ -61,7 +65,10 @@ class Membership:
 
 @dataclass(frozen=True)
 class Case:
-    """A CASE expression. `subject` may be empty. The last result is that of ELSE."""
+    """A parsed SQL expression `CASE subject WHEN test THEN result ... ELSE result END`.
+
+    `subject` is empty in the form `CASE WHEN ...`. The last item of `results` is the ELSE value.
+    """
 
     subject: "Expression"
     tests: list["Expression"]
@@ -72,24 +79,27 @@ Expression: TypeAlias = list[str | Group | Comparison | Membership | Case]
 
 
 def tokenize(condition: str) -> list[str]:
-    """Split a condition, without its comments and final semicolon. A token keeps one space that precedes it."""
+    """Split a condition into tokens, dropping comments and a final semicolon.
+
+    A token that follows whitespace or a comment gets one leading space.
+    """
     found = _TOKEN.finditer(condition)
-    tokens = [(" " if each["space"] else "") + each["text"] for each in found if each["text"]]
+    tokens = [(" " if match["space"] else "") + match["text"] for match in found if match["text"]]
     return tokens[:-1] if tokens and word(tokens[-1]) == ";" else tokens
 
 
 def word(token: str) -> str:
-    """Return a token in the form in which keywords are compared."""
+    """Return a token stripped and in upper case, for comparison with keywords."""
     return token.strip().upper()
 
 
 def ends_value(token: str) -> bool:
-    """Return whether a token can be the last of a name, a literal or a list."""
+    """Return whether a SQL token can end an operand, as a name, a literal or a closing bracket does."""
     return bool(re.search(r"""[\w'"`$)\]}]\Z|\d\.\Z""", token)) and word(token) not in ("LIKE", "ILIKE")
 
 
 def parse(tokens: list[str]) -> Expression:
-    """Raises `ValueError`."""
+    """Parse the tokens of a condition into an expression. Raises `ValueError`."""
     parser = _Parser(tokens)
     expression = parser.expression()
     parser.expect("")
@@ -97,13 +107,16 @@ def parse(tokens: list[str]) -> Expression:
 
 
 class _Parser:
-    """Each method reads one rule of the grammar, from the rule that binds least."""
+    """A recursive descent parser with one method for each grammar rule, beginning at the lowest precedence."""
 
     def __init__(self, tokens: list[str]) -> None:
         self._tokens = tokens
         self._position = 0
         self._names: set[int] = set()
-        """Positions at which CASE has turned out to be a name. Trying them again would take exponential time."""
+        """The token indexes at which the word CASE turned out to be a name rather than a keyword.
+
+        Parsing them as keywords again would take exponential time.
+        """
 
     def expression(self) -> Expression:
         parts = self._predicate()
@@ -151,7 +164,11 @@ class _Parser:
         return [*subject, " IN ", *self._operand()]  # as in position('a' IN text)
 
     def _operand(self) -> Expression:
-        """A keyword is a name after a dot and where a value must stand, since the engine allows such columns."""
+        """Parse one operand of a SQL expression.
+
+        A keyword is treated as a column name if it follows a dot, or stands where a value is expected. deltalake's SQL
+        engine allows such column names.
+        """
         parts: Expression = []
         while (ahead := self._peek()) not in _DELIMITERS:
             previous = self._tokens[self._position - 1] if parts else ""

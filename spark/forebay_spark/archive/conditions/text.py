@@ -1,15 +1,18 @@
-"""Prepares the text of a condition for deltalake's SQL engine, so that it selects the rows that its author means.
+"""Rewrites a user's SQL condition so that deltalake's SQL engine selects the intended rows.
 
-- A name matches a column in any letter case, as in Spark.
-- The sides of every comparison get matching types, also in IN, BETWEEN, CASE, tuples and `array_contains`. See
-  `conditions.values`.
-- `element_at` becomes a subscript. It counts from 1 in Spark too, whereas Spark's subscripts count from 0. Released
-  programs rely on subscripts that count from 1 here, so only the index 0, which matches nothing, is refused.
-- Typing errors that the engine accepts with another meaning are refused: `1 < n < 5`, and those in `conditions.times`.
-- An age such as `now() - time > INTERVAL '1 month'` becomes a comparison of two times, which follows the calendar.
-- Random values are refused, because a condition is evaluated more than once.
-- deltalake skips files only by comparisons with quoted text. It converts any other value to the column's type first,
-  and so takes `n < 1.5` for `n < 1`. An integer can be quoted if it is tested for equality.
+- Column names match in any letter case, as in Spark.
+- Both sides of every comparison are cast to matching types. This includes IN, BETWEEN, CASE, tuples and
+  `array_contains`. See `conditions.values`.
+- `element_at(a, i)` becomes `a[i]`. Both count from 1 here. In Spark, `element_at` counts from 1 but `a[i]` counts from
+  0. Existing programs rely on counting from 1 here, so only `a[0]`, which would match nothing, is rejected.
+- Mistakes that the engine would accept with an unintended meaning are rejected. These are chained comparisons such as
+  `1 < n < 5`, and the date and time notations that `conditions.times` detects.
+- An age test such as `now() - time > INTERVAL '1 month'` becomes a comparison of two times, so that it follows the
+  calendar.
+- Random values are rejected, because a condition is evaluated more than once.
+- The predicate for skipping files by their statistics compares columns only with quoted values. deltalake would convert
+  an unquoted value to the column's type, and so treat `n < 1.5` as `n < 1`. An integer in an equality test is quoted
+  for this purpose.
 """
 
 import re
@@ -52,18 +55,21 @@ _WORDS_BEFORE_ARRAY = {"ARRAY", "AND", "OR", "NOT", "CASE", "WHEN", "THEN", "ELS
 
 
 class Reading(Enum):
-    """Another meaning that the author of a condition may have in mind. It only decides about a warning."""
+    """Another meaning that the author of a SQL condition may have intended.
+
+    It is used only to warn the author, and does not change which rows are selected.
+    """
 
     TEXTUAL_ORDER = auto()
-    """A number beside a text is ordered as text."""
+    """The author may expect a comparison of text with a number to use text order, in which "10" < "9"."""
     NULL_ELEMENTS = auto()
-    """A null element may be the one that `array_contains` seeks, as in Spark."""
+    """`array_contains` returns null instead of false if the array has a null element, as in Spark."""
 
 
 def prepare(
     condition: str, columns: Iterable[str], type_of: Callable[[str], pa.DataType], reading: Reading | None = None
 ) -> str:
-    """Return the text to evaluate, given the type of each expression. Raises `ValueError`."""
+    """Rewrite a condition for deltalake's engine. `type_of` gives an expression's type. Raises `ValueError`."""
     try:
         text = _Writer(type_of, reading).text(_read(condition, columns))
     except RecursionError:
@@ -78,38 +84,41 @@ def prepare(
 
 
 def find_unchecked(condition: str, columns: Iterable[str], type_of: Callable[[str], pa.DataType]) -> list[str]:
-    """Describe the parts of a valid condition that are outside the checked language."""
+    """Describe the parts of a valid condition that are outside the documented and tested subset of SQL."""
     writer = _Writer(type_of)
     return unchecked_parts(_read(condition, columns), lambda field: type_of(writer.text(field)))
 
 
 def used_names(condition: str) -> set[str]:
-    """Return the words of a condition that can name a column or a member, in lowercase."""
+    """Return the words in a SQL condition that could be names of columns or struct fields, in lowercase."""
     pairs = pairwise(["", *map(str.strip, tokenize(condition))])
     return {token.strip("'\"`").lower() for previous, token in pairs if previous == "[" or not token.startswith("'")}
 
 
 def sought_values(condition: str) -> set[str]:
-    """Return the texts and the integers of a condition, except its subscripts."""
+    """Return the string and integer literals of a condition, except its subscripts."""
     pairs = pairwise(["", *map(str.strip, tokenize(condition))])
     tokens = [token for previous, token in pairs if previous != "["]
-    texts = {each[1:-1].replace("''", "'").strip("%") for each in tokens if re.fullmatch(TEXT, each)}
+    texts = {token[1:-1].replace("''", "'").strip("%") for token in tokens if re.fullmatch(TEXT, token)}
     return {*filter(None, texts), *filter(str.isdecimal, tokens)}
 
 
 def reads_body_as_text(condition: str) -> bool:
-    """Return whether a condition casts the body, or matches it with a pattern."""
+    """Return whether a SQL condition casts the `body` column, or matches it with LIKE or ILIKE."""
     pairs = pairwise(map(word, tokenize(condition)))
     return any(name == "BODY" and after in ("AS", ":", "LIKE", "ILIKE") for name, after in pairs)
 
 
 def skipping_predicate(condition: str, columns: Iterable[str]) -> str:
-    """Return what deltalake may compare with the statistics of files. Raises `ValueError` if there is nothing."""
+    """Rewrite a condition as a predicate for skipping files by their statistics.
+
+    Raises `ValueError` if the condition does more than compare columns with values.
+    """
     return _quoted_comparisons(_read(condition, columns))
 
 
 def has_array_subscript(condition: str) -> bool:
-    """Return whether a condition selects another element in Spark SQL."""
+    """Return whether a condition has an array subscript, which would select another element in Spark SQL."""
     return any(not index.startswith("'") for index in _subscripts(tokenize(condition)))
 
 
@@ -125,14 +134,14 @@ def _read(condition: str, columns: Iterable[str]) -> Expression:
 
 
 def _subscripts(tokens: list[str]) -> Iterator[str]:
-    """Yield the first two tokens after the opening bracket of each subscript."""
+    """For each subscript in a SQL condition, such as `a[1]`, yield the text of the two tokens that follow `[`."""
     for position, (previous, token) in enumerate(pairwise(tokens)):
         if word(token) == "[" and ends_value(previous) and word(previous) not in _WORDS_BEFORE_ARRAY:
             yield "".join(tokens[position + 2 : position + 4]).strip()
 
 
 class _Writer:
-    """Turns an expression back into text."""
+    """Writes a parsed SQL condition as text for deltalake's engine, with the casts that comparisons need."""
 
     def __init__(self, type_of: Callable[[str], pa.DataType], reading: Reading | None = None) -> None:
         self._reading = reading
@@ -173,7 +182,7 @@ class _Writer:
         )
 
     def _age(self, age: Expression, operator: str, bound: Side) -> str:
-        """Return the comparison of a difference of two times with an interval, or "" for any other."""
+        """Rewrite `A - B > INTERVAL ...` as a comparison of two times. Return "" for any other kind of comparison."""
         if not pa.types.is_interval(bound.kind) or "DISTINCT" in operator or not (terms := _difference(age)):
             return ""
         later, earlier = map(self._side, terms)
@@ -185,7 +194,7 @@ class _Writer:
         return Side(_value(expression) or self.text(expression), self._type_of)
 
     def _sides(self, expression: Expression) -> list[Side]:
-        return [self._side(each) for each in _members(expression) or [expression]]
+        return [self._side(member) for member in _members(expression) or [expression]]
 
     def _group(self, group: Group) -> str:
         function = word(group.function)
@@ -222,7 +231,11 @@ class _Writer:
         return f"CASE {subject} {' '.join(branches)} ELSE {otherwise} END"
 
     def _case_tests(self, case: Case) -> tuple[str, list[str]]:
-        """Return what follows CASE, and what follows each WHEN. The engine is much faster if there is a subject."""
+        """Return the SQL to write after the keyword CASE, and the SQL to write after each WHEN.
+
+        The form `CASE value WHEN ...` is kept where possible, because deltalake evaluates it much faster than separate
+        comparisons.
+        """
         if not case.subject:
             return "", [self.text(test) for test in case.tests]
         subject = self._side(case.subject)
@@ -234,12 +247,19 @@ class _Writer:
 
 
 def _isolated(test: str) -> str:
-    """Keep the engine from merging an IN list with another, which can turn null into true or false."""
+    """Wrap a SQL test in `nullif(test, NULL)`, which hides it from deltalake's optimizer.
+
+    The optimizer could otherwise merge the test's IN list with another one, and so turn a null result into true or
+    false.
+    """
     return f"nullif({test}, NULL)"
 
 
 def _may_become_list(expression: Expression) -> bool:
-    """Return whether the engine may rewrite an expression, or its negation, as an IN list."""
+    """Return whether deltalake's SQL engine may optimize an expression, or its negation, into an IN list.
+
+    For example, `a = 1 OR a = 2` can become `a IN (1, 2)`.
+    """
     words = {word(part) for part in expression if isinstance(part, str)}
     operators = {part.operator for part in expression if isinstance(part, Comparison)}
     return "OR" in words or ("AND" in words and ("NOT" in words or operators <= {"<>", "!="}))
@@ -275,7 +295,7 @@ def _flattened(expression: Expression) -> Expression:
 
 
 def _members(expression: Expression) -> list[Expression]:
-    """Return the members of a tuple such as `(tenant, id)`, or none for any other expression."""
+    """Return the members of a tuple such as `(tenant, id)`, or an empty list for any other expression."""
     match expression:
         case [Group(items, "(", "")] if len(items) > 1:
             return items
@@ -283,7 +303,7 @@ def _members(expression: Expression) -> list[Expression]:
 
 
 def _difference(expression: Expression) -> list[Expression]:
-    """Return the two terms of `A - B`, or none for any other expression."""
+    """Return the two terms of `A - B`, or an empty list for any other expression."""
     match expression:
         case [Group([inner], "(", "")]:
             return _difference(inner)
@@ -297,7 +317,7 @@ def _difference(expression: Expression) -> list[Expression]:
 
 
 def _value(expression: Expression) -> str:
-    """Return the literal that an expression is, without parentheses, or ""."""
+    """Return an expression's text without parentheses if it is a single literal, or else ""."""
     match expression:
         case [Group([inner], "(", "")]:
             return _value(inner)

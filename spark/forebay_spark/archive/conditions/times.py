@@ -1,4 +1,4 @@
-"""Finds the ways of writing dates and times that the engine accepts with another meaning."""
+"""Detects date and time notations that deltalake's SQL engine accepts, but interprets differently than intended."""
 
 import re
 
@@ -20,7 +20,7 @@ _CLOCK = re.compile(
 
 
 def check_quoted_dates(tokens: list[str]) -> None:
-    """Raise `ValueError` for a date without quotes, wherever it stands."""
+    """Raise `ValueError` if the tokens of a SQL condition contain what looks like a date without quotes."""
     unquoted = "".join(" " if token[-1] in "'\"`$" else token for token in tokens)
     for found in re.findall(rf"(?<![\w.])(?:{DATE}|{_WHOLE_DATE})(?![\w.])", unquoted):
         if re.fullmatch(DATE, found) or "00" not in re.findall(r"\d\d(\d\d)", found):  # 2000/10/2 may be a division
@@ -28,20 +28,30 @@ def check_quoted_dates(tokens: list[str]) -> None:
 
 
 def check_number_beside_date(text: str) -> None:
-    """Raise `ValueError` if a computed number that is compared with a date is a date without quotes."""
+    """Raise `ValueError` if `text` looks like a date without quotes, such as `2026-3-1`.
+
+    `text` is a numeric SQL expression that is compared with a date. SQL would evaluate it as arithmetic.
+    """
     if re.fullmatch(_SMALL_ARITHMETIC, compact := re.sub(r"[ ()]", "", text)):
         raise _unquoted_date(compact)
 
 
 def check_number_beside_text(text: str) -> None:
-    """Do the same for a comparison with text, which may hold years: `2026 - 10` is a subtraction there."""
+    """Raise `ValueError` if a numeric expression looks like a date whose quotes were forgotten.
+
+    This check is for expressions that are compared with text. `2026 - 10` with spaces is accepted as a subtraction,
+    because the text may hold a year.
+    """
     text = text.strip("()")
     if re.fullmatch(_WHOLE_DATE, text.replace(" ", "")) or re.fullmatch(f"{_YEAR_AND_MONTH}|{_SHORT_DATE}", text):
         raise _unquoted_date(text)
 
 
 def check_time_format(pattern: str) -> None:
-    """Raise `ValueError` for a format such as Spark's `'yyyy-MM'`, whose letters the engine copies to the result."""
+    """Raise `ValueError` if a time format is not in the style `'%Y-%m'`.
+
+    deltalake does not understand Spark's style, such as `'yyyy-MM'`, and would copy those letters to the result.
+    """
     if not re.fullmatch(TEXT, pattern):
         return
     if "%" not in pattern or _LETTER_PATTERN.search(re.sub(r"%.", " ", pattern)):
@@ -49,13 +59,13 @@ def check_time_format(pattern: str) -> None:
 
 
 def check_fixed_length(span: str) -> None:
-    """Raise `ValueError` if an expression has an interval of months or years."""
+    """Raise `ValueError` if a SQL expression has an INTERVAL of months or years, whose length varies."""
     if _CALENDAR_INTERVAL.search(span):
         raise ValueError("months and years have no fixed length: compare two times, as in A > B + INTERVAL '1 month'")
 
 
 def at_time(condition: str, milliseconds: int) -> str:
-    """Replace the current time in a condition, so that it selects the same rows when it is repeated later."""
+    """Replace `now()` and similar calls in a condition with a fixed time, so that it selects the same rows later."""
     moment = f"to_timestamp_micros({milliseconds * 1000})"
 
     def replacement(found: re.Match[str]) -> str:

@@ -1,21 +1,27 @@
-"""Gives a value in a condition the type of the expression with which it is compared.
+"""Casts each literal in a SQL condition to the type of the expression that it is compared with.
 
-deltalake's queries convert both sides to a common type instead, which selects wrong rows or fails:
+Left alone, deltalake converts both sides to a common type, and then selects the wrong rows or fails. This module
+handles the following cases:
 
-- They read a fraction as a DOUBLE. That differs from the FLOAT 0.1, and cannot tell long decimals or integers apart.
-- They tell -0.0 from 0.0 in a long list.
-- They read a time in nanoseconds, which cover only the years 1678 to 2261.
-- They compare no boolean with a number or a text, and no time or date with its number of microseconds or days.
-  A number that looks like a year, a date or another unit is refused, because `>` would match every row.
-- They take an integer column beside a date for days. That is refused if it holds Unix times or dates such as 20260301.
-- They compare intervals by months, then days, then the rest, and a difference of times has only the rest. So any age
-  would be less than one day. Here both are added to a time first.
-- They convert a text to a number, and fail if it is none. Here a number equals only the same text, and
-  is neither greater nor less than a text that is no number. That also holds for a number that is computed.
-  An integer such as `042` or `+42` could mean two texts, and is refused.
+- deltalake reads a literal with a fraction as a DOUBLE. The DOUBLE 0.1 differs from the FLOAT 0.1, and a DOUBLE is not
+  precise enough for long decimals or integers.
+- In a long list of values, deltalake treats -0.0 and 0.0 as different.
+- deltalake reads a time as nanoseconds, which cover only the years 1678 to 2261.
+- deltalake cannot compare a boolean with a number or a string. Nor can it compare a time with a count of microseconds,
+  or a date with a count of days. This module adds the casts. It rejects a number that looks like a year, a date or a
+  count in another unit, because `>` would then match every row.
+- deltalake reads an integer column as a count of days when it is compared with a date. This module raises an error if
+  the column holds Unix times, or dates such as 20260301.
+- deltalake compares intervals by their months, then their days, then their remaining time. It stores the difference of
+  two times entirely as remaining time, so any age would be less than one day. This module adds both intervals to a
+  fixed time and compares the results.
+- To compare a string with a number, deltalake converts the string, and fails if it is not numeric. Here a number,
+  whether literal or computed, equals only the string with the same spelling. It is neither greater nor less than a
+  nonnumeric string. An integer such as `042` or `+42` has two possible spellings, and is rejected.
 
-One kind of text is ordered although it is no number: that which begins with as many digits as the bound has. Released
-programs select dates with `born < 2020`, and for such digits the orders of texts and of numbers agree.
+The last rule has one exception, because existing programs select date strings with conditions such as `born < 2020`. A
+string that begins with exactly as many digits as the number has is compared with it as text. For equally many digits,
+text order and numeric order agree.
 """
 
 import re
@@ -34,7 +40,10 @@ from forebay_spark.archive.conditions.times import (
 ORDERINGS = {"<", "<=", ">", ">="}
 TEXT_TYPES = pa.string(), pa.large_string(), pa.string_view()
 NOT_DAYS = "a number beside a date would count days: convert it, as in to_timestamp_millis(FIELD)"
-"""The engine quotes this text in its error if it meets such a number."""
+"""Error text for an integer that is compared with a date, but is too large to be a count of days.
+
+The generated SQL casts this text to a number on purpose, so that it appears in deltalake's error message.
+"""
 
 _NUMBER = re.compile(rf"[-+]?{UNSIGNED}")
 _VALUE = re.compile(rf"(?:DATE|TIMESTAMP)?{TEXT}|{_NUMBER.pattern}|NULL|TRUE|FALSE", re.IGNORECASE)
@@ -61,7 +70,10 @@ def is_numeric(kind: pa.DataType) -> bool:
 
 
 class Side:
-    """One side of a comparison. A literal has the null type, because it takes that of the other side."""
+    """The left or right operand of a SQL comparison, with its text and its Arrow type.
+
+    A literal gets Arrow's null type here, because its real type depends on the opposite operand.
+    """
 
     def __init__(self, text: str, type_of: Callable[[str], pa.DataType]) -> None:
         self.text = text
@@ -69,40 +81,43 @@ class Side:
         self.kind = type_of(text) if text and not self.is_value else pa.null()
         own_kind = type_of(_without_fractions(text)) if self.kind == pa.float64() else self.kind
         self._is_widened = own_kind != self.kind
-        """Whether only a fraction has made it a DOUBLE, as in `share * 0.5`."""
+        """Whether the SQL expression has the type DOUBLE only because it contains a decimal literal.
+
+        An example is `share * 0.5`, where `share` is a FLOAT column.
+        """
         if self._is_widened and own_kind == pa.float32():
             self.text = f"CAST({text} AS FLOAT)"
             self.kind = pa.float32()
 
     @property
     def is_text(self) -> bool:
-        """Whether it is an expression that yields text."""
+        """Whether this operand of a SQL comparison has a string type. This is false for a literal."""
         return self.kind in TEXT_TYPES
 
     @property
     def is_number(self) -> bool:
-        """Whether it is a number, or an expression that yields one."""
+        """Whether this operand of a SQL comparison is a numeric literal or has a numeric type."""
         if self.is_value:
             return bool(_NUMBER.fullmatch(self.text))
         return is_numeric(self.kind)
 
     @property
     def is_time(self) -> bool:
-        """Whether it is a TIMESTAMP literal, or an expression that yields a time."""
+        """Whether this side is a TIMESTAMP literal, or an expression that yields a time."""
         return self.text.upper().startswith("TIMESTAMP") if self.is_value else bool(pa.types.is_timestamp(self.kind))
 
     @property
     def is_date(self) -> bool:
-        """Whether it is a DATE literal, or an expression that yields a date."""
+        """Whether this operand of a SQL comparison is a DATE literal or has the type DATE."""
         return self.text.upper().startswith("DATE") if self.is_value else bool(self.kind == pa.date32())
 
     @property
     def is_span(self) -> bool:
-        """Whether it is an interval, or a difference of times."""
+        """Whether this operand of a SQL comparison is a duration: an INTERVAL, or a difference of two times."""
         return bool(pa.types.is_interval(self.kind) or pa.types.is_duration(self.kind))
 
     def beside(self, other: "Side") -> str:
-        """Return its text for a comparison with another side."""
+        """Return the SQL of this operand, with the casts that are needed to compare it with `other`."""
         if self.is_value:
             return _typed(self.text, _TIME if self.is_time and other.kind == pa.date32() else other.kind)
         if self.is_time and self.kind.unit == "ns" and not other.is_value:
@@ -126,12 +141,15 @@ class Side:
 
 
 def equal_sides(left: Side, right: Side) -> tuple[str, str]:
-    """Return the texts of two sides that are tested for equality."""
+    """Return the SQL of both sides of an equality test, cast to matching types."""
     return left.beside(right), right.beside(left)
 
 
 def equal_tuples(left: Sequence[Side], right: Sequence[Side]) -> tuple[str, str]:
-    """Return the texts of two tuples, or single sides, that are tested for equality. Raises `ValueError`."""
+    """Return the SQL for both operands of an equality test such as `(a, b) = (1, 2)`, with casts added.
+
+    Each operand is a tuple or a single value. Raises `ValueError`.
+    """
     if len(left) != len(right):
         raise ValueError(f"it compares {len(left)} with {len(right)} values: give both sides the same number")
     if len(left) == 1:
@@ -141,7 +159,11 @@ def equal_tuples(left: Sequence[Side], right: Sequence[Side]) -> tuple[str, str]
 
 
 def comparison(left: Side, operator: str, right: Side, *, textual_order: bool = False) -> str:
-    """Return the text that compares two sides. With `textual_order`, a number beside a text is ordered as text."""
+    """Return the SQL for `left operator right`, with the casts that make the two types comparable.
+
+    If `<`, `<=`, `>` or `>=` compares a string with a number, the order is numeric. With `textual_order`, the number is
+    converted to a string instead.
+    """
     ordered = _ordered_as_text if textual_order else _ordered_as_number
     if operator in ORDERINGS and left.is_text and right.is_number:
         return ordered(left.text, operator, right)
@@ -161,7 +183,11 @@ def mirrored(operator: str) -> str:
 
 
 def alternatives(sides: Sequence[Side]) -> list[str]:
-    """Return the texts of expressions of which one is chosen, so that a value converts no text, time or FLOAT."""
+    """Return the SQL for each possible result of a CASE or COALESCE expression, with casts added.
+
+    If one result has a text, date, time or FLOAT type, the literal results are cast to that type. Otherwise deltalake's
+    SQL engine would convert in the opposite direction.
+    """
     for leader in sides:
         if leader.is_text or leader.kind in (pa.float32(), pa.date32()) or pa.types.is_timestamp(leader.kind):
             return [side.beside(leader) for side in sides]
@@ -169,7 +195,11 @@ def alternatives(sides: Sequence[Side]) -> list[str]:
 
 
 def _checked_days(number: str) -> str:
-    """Return an integer that fails with `NOT_DAYS` if it is too large. Only a cast can raise an error in this SQL."""
+    """Wrap a SQL integer expression so that the query fails if the value is too large for a count of days.
+
+    The error contains the text `NOT_DAYS`. It is triggered by an invalid cast, because deltalake's SQL has no other way
+    to raise an error.
+    """
     is_too_large = f"({number}) > {_MAX_DAYS} AND ({number}) NOT IN {_NEVER}"
     return f"CAST(CASE WHEN {is_too_large} THEN '{NOT_DAYS}' ELSE CAST({number} AS STRING) END AS BIGINT)"
 
@@ -250,7 +280,7 @@ def _microseconds(value: str, kind: pa.TimestampType) -> str:
 
 
 def _exact(value: str) -> str:
-    """The engine itself reads only the integers that fit a BIGINT exactly."""
+    """Cast a numeric literal to DECIMAL if needed, since the engine reads only BIGINT literals exactly."""
     if value.lstrip("-+").isdecimal() and abs(int(value)) < 2**63:
         return value
     text = f"{Decimal(value):f}"

@@ -1,1 +1,4 @@
-"""Commits to a Delta table's log, and repeats the commits that other engines overwrite."""
+"""Writes an archive's commits to the Delta log.
+
+If another Delta writer, such as delta-spark, overwrites one of these commits, this package commits the change again.
+"""

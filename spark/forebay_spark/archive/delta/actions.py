@@ -1,4 +1,4 @@
-"""Describes files for a Delta table's log."""
+"""Builds the actions, such as adding or removing a file, that are written to a Delta table's log."""
 
 import time
 from collections.abc import Iterable, Mapping
@@ -16,43 +16,52 @@ from forebay_spark.archive.table import Partition, TableFile
 from forebay_spark.runtime.locations import Location
 
 Entry = dict[str, dict[str, Any]]
-"""An action as a line of the log has it."""
+"""One action of the Delta log, as the JSON object of its line."""
 
 ENGINE = "Forebay"
 _UNESCAPED = "/!$&'()+,:;=@"
-"""As in deltalake, so that its DELETE names a file as the log does."""
+"""Characters that are not percent-encoded when a file path is written to the Delta log.
+
+The deltalake library uses the same set. A DELETE through deltalake therefore spells each path exactly as it was logged.
+"""
 
 
 def add_action(root: Location, queue: str, file: DataFile, schema: pa.Schema) -> AddAction:
-    """Return the action by which deltalake adds new rows to a table."""
+    """Return deltalake's `AddAction` that adds a file of new rows to a queue's partition of the table."""
     partition = {"queue": queue, "date": str(file.date)}
     return AddAction(_path(root, file), file.size, partition, _now_ms(), True, statistics(file.footer, schema))
 
 
 def logged_path(root: Location, file: DataFile) -> str:
-    """Return the name that a new file gets in the log."""
+    """Return a new file's path for the Delta log: relative to the table, and URL-encoded."""
     return quote(_path(root, file), _UNESCAPED)
 
 
 def add_entry(path: str, partition: Partition, file: DataFile, schema: pa.Schema, *, data_change: bool) -> Entry:
-    """Return the entry that adds a file, or updates its entry. `data_change` is false if the table has its rows."""
+    """Return the log entry that adds a file or updates it. `data_change` is false if the rows are not new."""
     details = {"modificationTime": _now_ms(), "stats": statistics(file.footer, schema)}
     return {"add": _file_fields(path, partition, file.size, data_change) | details}
 
 
 def remove_entry(file: TableFile, *, data_change: bool) -> Entry:
-    """Return the entry that removes a file. `data_change` is false if the same rows are in another one."""
+    """Return the log entry that removes a file. `data_change` is false if its rows have moved to another file."""
     details = {"deletionTimestamp": _now_ms(), "extendedFileMetadata": True}
     return {"remove": _file_fields(file.logged_path, file.partition, file.size, data_change) | details}
 
 
 def change_data_entry(root: Location, old: TableFile, file: DataFile) -> Entry:
-    """Return the entry that adds the rows that were deleted from a file to the table's change data feed."""
+    """Return the Delta log entry that adds `file` to the table's change data feed.
+
+    `file` holds the rows that were deleted from the data file `old`.
+    """
     return {"cdc": _file_fields(logged_path(root, file), old.partition, file.size, data_change=False)}
 
 
 def metadata_entry(table: DeltaTable, properties: Mapping[str, str], schema: str = "") -> Entry:
-    """Return the entry that sets some properties, and replaces the schema if one is given as JSON."""
+    """Return the Delta log's `metaData` action that sets the given table properties.
+
+    If `schema` is given, as JSON, the action also replaces the table's schema.
+    """
     metadata = table.metadata()
     return {
         "metaData": {
@@ -69,17 +78,20 @@ def metadata_entry(table: DeltaTable, properties: Mapping[str, str], schema: str
 
 
 def append_entries(actions: Iterable[AddAction], transactions: Iterable[Transaction]) -> list[Entry]:
-    """Return the entries that deltalake would write for new rows and positions."""
+    """Return the Delta log entries that add these files and record these application transactions.
+
+    They match the entries that deltalake would write.
+    """
     entries: list[Entry] = []
     for action in actions:
         file = {"path": quote(action.path, _UNESCAPED), "partitionValues": action.partition_values, "size": action.size}
         details = {"dataChange": action.data_change, "modificationTime": action.modification_time}
         entries.append({"add": file | details | {"stats": action.stats}})
-    return [*entries, *({"txn": _transaction_fields(each)} for each in transactions)]
+    return [*entries, *({"txn": _transaction_fields(transaction)} for transaction in transactions)]
 
 
 def commit_entry(operation: str, parameters: dict[str, str]) -> Entry:
-    """Return the entry that describes a commit in the table's history. No two are equal."""
+    """Return the `commitInfo` entry for the table's history. A random ID makes each one unique."""
     details = {"operation": operation, "operationParameters": parameters, "engineInfo": ENGINE, "txnId": str(uuid4())}
     return {"commitInfo": {"timestamp": _now_ms(), **details}}
 

@@ -1,11 +1,15 @@
-"""Notices what other engines undo: it repeats an overwritten commit, and records the rows of a RESTORE as gaps.
+"""Detects when another Delta writer, such as delta-spark, has undone a commit of the archive.
 
-- A commit that differs from its copy was overwritten, and `OverwrittenCommit` decides what to repeat. Several lost
-  commits are repeated oldest first, because a later one may depend on an earlier one.
-- The copy of a lost commit is deleted only after the repair, so the next run continues if this one is killed.
-- The rows that a RESTORE has removed are not added again, because the table's owner has asked for that state. They
-  become a gap, since their queues no longer have them.
-- A gap is recorded once for each cause and version, however many runs find it.
+An overwritten commit is repeated. Rows that a RESTORE has removed are recorded as a gap, which is a report of messages
+that are missing from the archive.
+
+- The job saves a copy of each commit. If the log differs from that copy, the commit was overwritten, and
+  `OverwrittenCommit` decides what to repeat. Commits are repeated oldest first, because a later one may depend on an
+  earlier one.
+- The copy is deleted only after the repair, so the next run can finish the repair if this run is killed.
+- Rows that a RESTORE has removed are not added again, because the table's owner has asked for that state. They count as
+  missing, since their queues no longer have them either.
+- Each gap is recorded once per cause and table version, even if several runs find it.
 """
 
 import logging
@@ -34,7 +38,12 @@ log = logging.getLogger(__name__)
 
 
 class Audit:
-    """The checks of one table, for all of its queues. Methods raise `ForebayError` and `OSError`."""
+    """Detects and repairs archive commits that another Delta writer has undone.
+
+    A commit is undone if the writer overwrites its log file, or runs a RESTORE.
+
+    Methods raise `ForebayError` and `OSError`.
+    """
 
     def __init__(self, destination: Destination, delta_log: DeltaLog) -> None:
         self._destination = destination
@@ -45,22 +54,35 @@ class Audit:
         self._examined: int | None = None
         self.is_due = False
         self.restores = 0
-        """Counts the events that may have added gaps to the records."""
+        """Number of overwritten commits and RESTORE commands that this object has handled.
+
+        When it grows, a queue may have a new record of missing messages.
+        """
         self.found_gaps: list[Gap] = []
 
     def transactions(self) -> list[Transaction]:
-        """Return what a commit must include, so that the next run does not search the same versions."""
+        """Return the Delta `txn` action that records how far the log has been searched for RESTORE commits.
+
+        The next run of the job continues the search from that version. The list is empty if nothing was searched yet.
+        """
         return [] if self._examined is None else [lasting_transaction(EXAMINED, self._examined)]
 
     def run_if_due(self) -> None:
-        """Check the recent commits, if `is_due` was set since the last call."""
+        """Check whether another Delta writer has undone recent commits, but only if `is_due` is true.
+
+        This resets `is_due`.
+        """
         with self._lock:
             if self.is_due:
                 self.is_due = False
                 self.run(thorough=False)
 
     def run(self, *, thorough: bool) -> None:
-        """Check the commits that are due, or those of all runs if it is `thorough`, and search the new versions."""
+        """Repeat the commits that another Delta writer has overwritten, and check new versions for a RESTORE.
+
+        Normally, each commit that this object knows of is checked only when its next check is due. With `thorough`, the
+        recent commits of all runs of the job are checked now.
+        """
         with self._lock:
             self.repeat_lost_commits(thorough=thorough)
             with self._log.latest() as table:
@@ -72,7 +94,7 @@ class Audit:
                 self._examined = version
 
     def repeat_lost_commits(self, *, thorough: bool) -> None:
-        """Do the first half of `run`."""
+        """Repeat the commits that another engine has overwritten, oldest first."""
         with self._log.latest() as table:
             table_id, latest = str(table.metadata().id), table.version()
         lost = self._log.copies.lost(table_id, latest, thorough=thorough)
@@ -125,12 +147,15 @@ class Audit:
         return Change(transactions=[*records.write(), *self.transactions()]) if gaps else None
 
     def _add_gaps(self, records: Records, lost: Iterable[LostRows], cause: Cause, version: int) -> list[Gap]:
-        """Add the gaps that no run has recorded yet, and return them."""
+        """Add a gap (record of missing messages) to the progress record of each queue that lost rows.
+
+        A gap that is already recorded is skipped. Return the gaps that were added.
+        """
         added = []
         now = datetime.now(UTC).replace(microsecond=0)
         for rows in lost:
             record = records[rows.queue]
-            if (store := rows.store_in(record)) is None:  # the table's owner has inserted them
+            if (store := rows.store_in(record)) is None:  # the table's owner inserted these rows, not a job
                 continue
             progress = record[store]
             if any(

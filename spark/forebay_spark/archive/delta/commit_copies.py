@@ -1,6 +1,7 @@
-"""Keeps a copy of each recent commit, to notice when another engine overwrites it.
+"""Saves a copy of each recent Delta commit, to detect when another writer overwrites the commit.
 
-On S3, delta-spark checks that a version is free, and then writes it without a condition.
+This can happen on S3. There, delta-spark first checks that a version's commit file does not exist, and then writes it
+unconditionally. It overwrites any commit that was made between those two steps.
 """
 
 import json
@@ -17,25 +18,35 @@ from forebay_spark.storage import Storage
 
 DIRECTORY = "_forebay_commits"
 SETTLING_SECONDS = 900.0
-"""The longest time that another engine is expected to take between its check and its write."""
+"""Seconds for which the copy of a Delta commit is kept, in order to detect an overwrite.
+
+Another writer checks that a commit file does not exist, and then writes it. This is the longest delay that is expected
+between those two steps.
+"""
 _BACKOFF = 4
 _NAME = re.compile(r"(\d{20})-([0-9a-f]{16})-([0-9a-f]{16})\.json")
 
 
 @dataclass
 class CommitCopy:
-    """The copy of one commit. Its name has the version, and digests of the table's ID and of the contents."""
+    """A saved copy of one Delta commit, used to detect that another engine has overwritten the commit.
+
+    Its file name has the version, and digests of the table's ID and of the contents.
+    """
 
     file: Location
     version: int
     digest: str
     written: float
     due: float = 0.0
-    """The time of the next comparison with the log."""
+    """The Unix time of the next check that the Delta log still contains this commit unchanged."""
 
 
 class CommitCopies:
-    """The copies of one table, of all jobs. Methods raise `OSError`, and may be called by any thread."""
+    """Keeps copies of the recent commits that jobs made to a Delta table, to detect overwritten commits.
+
+    Methods raise `OSError`, and are thread-safe.
+    """
 
     def __init__(self, storage: Storage, root: Location) -> None:
         self._storage = storage
@@ -44,16 +55,20 @@ class CommitCopies:
         self._watched: dict[Location, CommitCopy] = {}
 
     def add(self, table_id: str, version: int, data: bytes) -> None:
-        """Store the copy of a commit that has succeeded."""
+        """Save a copy of a successful Delta commit, so that a later overwrite of the commit can be detected."""
         file = self._root / DIRECTORY / f"{version:020}-{_digest(table_id.encode())}-{_digest(data)}.json"
         self._storage.write(file, data)
         with self._lock:
             self._watched[file] = CommitCopy(file, version, _digest(data), time.time())
 
     def lost(self, table_id: str, latest: int, *, thorough: bool) -> list[CommitCopy]:
-        """Return the commits that the log no longer has, oldest first, and delete the copies that have settled.
+        """Compare the saved copies of commits with the Delta log, and return those that were overwritten.
 
-        Unless it is `thorough`, this compares each known commit at growing intervals.
+        The result is ordered oldest first. A copy that still matches the log is deleted once it is older than
+        `SETTLING_SECONDS`.
+
+        With `thorough`, all copies in storage are compared now. Otherwise only the copies that this object knows of are
+        compared, each at growing intervals.
         """
         if thorough:
             self._adopt(table_id)
@@ -71,7 +86,11 @@ class CommitCopies:
         return lost
 
     def entries(self, copy: CommitCopy) -> list[Entry]:
-        """Return the entries of a commit. There are none if another job has dealt with it."""
+        """Return the Delta log entries in the saved copy of a commit.
+
+        Return an empty list if the copy is damaged, or if another job has already repaired the commit and deleted the
+        copy.
+        """
         try:
             data = self._storage.read(copy.file)
         except FileNotFoundError:
@@ -79,13 +98,16 @@ class CommitCopies:
         return list(map(json.loads, data.splitlines())) if _digest(data) == copy.digest else []
 
     def delete(self, copy: CommitCopy) -> None:
-        """Stop watching a commit."""
+        """Delete the saved copy of a Delta commit, and stop checking whether that commit was overwritten."""
         self._storage.delete(copy.file)
         with self._lock:
             self._watched.pop(copy.file, None)
 
     def _adopt(self, table_id: str) -> None:
-        """Watch the commits of other runs too."""
+        """Start watching every commit copy found on storage, including those that other jobs have saved.
+
+        Each copy is later compared with the Delta log, to detect an overwritten commit.
+        """
         for file in self._storage.files(self._root / DIRECTORY):
             if not (name := _NAME.fullmatch(file.location.name)):
                 continue

@@ -1,4 +1,4 @@
-"""Combines the batches that several threads want to commit, so that a round adds one version to a table."""
+"""Combines the batches that several threads commit, so that one pass over the queues adds one table version."""
 
 import threading
 import time
@@ -11,16 +11,20 @@ T = TypeVar("T")
 
 @dataclass
 class Submission(Generic[T]):
-    """A batch that waits for its commit."""
+    """One thread's batch of archived messages while it waits for a shared Delta commit."""
 
     batch: T
     error: BaseException | None = None
-    """Why it was not committed."""
+    """The error that kept the batch from being committed, if any."""
     is_done: bool = False
 
 
 class CommitGroup(Generic[T]):
-    """A queue of batches. The thread of one of them commits all, and `commit` sets the error of those it omits."""
+    """Combines the batches that several threads submit into one commit.
+
+    One of the submitting threads calls the `commit` callback with all waiting batches. If the callback cannot include a
+    batch, it sets `error` on that batch's `Submission`.
+    """
 
     def __init__(self, commit: Callable[[Sequence[Submission[T]]], None]) -> None:
         self._commit = commit
@@ -31,37 +35,47 @@ class CommitGroup(Generic[T]):
         self._is_committing = False
 
     def expect(self, members: Collection[Hashable], seconds: float) -> None:
-        """Delay the next commit until each member has submitted a batch or has withdrawn, at most for some time."""
+        """Make the next commit wait up to `seconds` for a batch from each of `members`.
+
+        The wait ends early once every member has submitted a batch or has called `withdraw`.
+        """
         with self._changed:
             if not self._waiting:  # no batch waits for two rounds
                 self._expected = set(members)
                 self._deadline = time.monotonic() + seconds
 
     def withdraw(self, member: Hashable) -> None:
-        """Stop waiting for a member."""
+        """Announce that `member` will submit no batch, so that the next group commit does not wait for it."""
         with self._changed:
             self._expected.discard(member)
             self._changed.notify_all()
 
     def submit(self, member: Hashable, batch: T) -> None:
-        """Return once a batch is committed, or raise its error."""
+        """Add a batch to the next commit, which several threads share, and wait until that commit is done.
+
+        If the batch could not be committed, raise the error that prevented it.
+        """
         own = Submission(batch)
         if group := self._await_turn(member, own):
             try:
                 self._commit(group)
             except BaseException as error:  # noqa: BLE001 - each thread raises it
-                for each in group:
-                    each.error = each.error or error
+                for submission in group:
+                    submission.error = submission.error or error
             with self._changed:
-                for each in group:
-                    each.is_done = True
+                for submission in group:
+                    submission.is_done = True
                 self._is_committing = False
                 self._changed.notify_all()
         if own.error:
             raise own.error
 
     def _await_turn(self, member: Hashable, own: Submission[T]) -> list[Submission[T]]:
-        """Return the batches that this thread must commit, which are none if another one has committed its own."""
+        """Queue this thread's batch, `own`, and wait until it is committed or it is this thread's turn to commit.
+
+        Return all waiting batches if this thread must commit them. Return an empty list if another thread has already
+        handled `own`.
+        """
         with self._changed:
             self._expected.discard(member)
             self._waiting.append(own)

@@ -1,14 +1,18 @@
-"""Commits batches to a Delta table together with the positions of their queues.
+"""Commits batches of messages to a Delta table, together with how far each queue is archived.
 
-Each attempt checks the batch against the table's latest version:
+The record of how far a queue is archived is called its progress. Each attempt to commit checks the batch against the
+table's latest version:
 
-- If that has the batch's progress already, an earlier attempt has succeeded, and nothing is added.
-- If it has another progress than the batch started from, a commit was overwritten or another run is writing. The audit
-  repairs the first case. In the second, the batch is refused, because it would double rows.
-- If a gap was recorded meanwhile, or the rules for rows have changed, the batch must be written again.
-- A batch that took more than half the retention is refused, because a vacuum may delete its files.
+- If the table's progress already includes the batch, an earlier attempt has succeeded, and nothing is added.
+- If the table's progress is not where the batch began, there are two possible causes. A commit may have been
+  overwritten, which `Audit` repairs. Or another run of the job is writing, and then the batch is rejected because it
+  would duplicate rows.
+- The batch must be written again if missing messages were recorded meanwhile, or if the table's columns or constraints
+  have changed.
+- A batch that took longer than half of the table's file retention period is rejected, because a vacuum may delete its
+  uncommitted files.
 
-A refused batch does not keep the other batches of its round from being committed.
+If several batches share a commit, rejecting one does not affect the others.
 """
 
 import time
@@ -36,11 +40,18 @@ from forebay_spark.archive.table import table_schema
 from forebay_spark.errors import BusyError
 
 Batch = Callable[[DeltaTable, Records], Sequence[AddAction]]
-"""Checks a batch against a version, and then updates its record and returns its files."""
+"""A function that prepares one queue's batch of messages for a Delta commit.
+
+It checks that the batch is still valid for the given table version, and updates the record of how far the queue is
+archived. It returns the actions that add the batch's files.
+"""
 
 
 class TableCommits:
-    """What the sources of a job share to commit to one table."""
+    """The objects that all queues of an archive job share in order to commit to one Delta table.
+
+    They are its log, the check for undone commits, and the grouping of batches into one commit.
+    """
 
     def __init__(self, destination: Destination, log: DeltaLog) -> None:
         self.destination = destination
@@ -49,18 +60,18 @@ class TableCommits:
         self.group = CommitGroup(self._commit)
 
     def records(self, table: DeltaTable) -> Records:
-        """Return the records of a version."""
+        """Return the records of how far each queue is archived, as of the loaded version of `table`."""
         return Records(self.destination.storage, self.destination.root, table)
 
     def _commit(self, submissions: Sequence[Submission[Batch]]) -> None:
         def prepare(table: DeltaTable) -> Change | None:
             records = self.records(table)
             actions: list[AddAction] = []
-            for each in submissions:
+            for submission in submissions:
                 try:
-                    actions += () if each.error else each.batch(table, records)
+                    actions += () if submission.error else submission.batch(table, records)
                 except (ForebayError, OSError) as error:
-                    each.error = error
+                    submission.error = error
             transactions = records.write()
             return Change(actions, [*transactions, *self.audit.transactions()]) if transactions else None
 
@@ -68,11 +79,11 @@ class TableCommits:
 
 
 class _ProgressChangedError(BusyError):
-    """The table has another progress than the ledger."""
+    """The table's record of how far a queue is archived has changed since this job last saw it."""
 
 
 class DeltaLedger:
-    """The commits of one source."""
+    """Commits the data files of one queue to a Delta table, and tracks how far that queue is archived."""
 
     progress: Progress
     _rules: TableRows
@@ -87,7 +98,11 @@ class DeltaLedger:
         self._restores = commits.audit.restores
 
     def load(self, is_former_name: Callable[[str, Progress], bool]) -> None:
-        """Find the source's progress, also under a former name of its Store, or record a new one."""
+        """Load the record of how far this queue is archived, or commit a new record if there is none.
+
+        Records are kept by Store name. If the Store was renamed, its record is moved to the new name. `is_former_name`
+        recognizes such a record.
+        """
         queue, store = self._source.queue, self._source.store
 
         def prepare(table: DeltaTable) -> Change | None:
@@ -104,25 +119,34 @@ class DeltaLedger:
         self._log.commit(prepare)
 
     def refresh(self) -> None:
-        """Audit the table unless another source has done so in this round, and adopt the gaps of a RESTORE."""
+        """Check whether another Delta writer has undone commits, at most once per pass over the queues.
+
+        If a commit was overwritten or a RESTORE was found, also load this queue's new records of missing messages.
+        """
         self._commits.audit.run_if_due()
         if (restores := self._commits.audit.restores) != self._restores:
             self.check_current()
             self._restores = restores
 
     def rules(self) -> TableRows:
-        """Return the rules of the latest version."""
+        """Return the settings for turning messages into rows, according to the table's latest version."""
         with self._log.latest() as table:
             self._rules = self._rules_of(table)
         return self._rules
 
     def target(self) -> Target:
-        """Return the queue's directory. Files there do not count until they are committed."""
+        """Return the directory in which tasks write this queue's new data files.
+
+        The files become part of the Delta table only when they are committed.
+        """
         self._writing_since = time.time()
         return self._destination.table_target(self._source.queue)
 
     def check_current(self) -> None:
-        """Compare the progress with that of the latest version, and adopt its gaps."""
+        """Raise `BusyError` if the table's record of this queue's progress differs from the one in memory.
+
+        New records of missing messages do not count as a difference, and are loaded.
+        """
 
         def check() -> None:
             with self._log.latest() as table:
@@ -131,7 +155,10 @@ class DeltaLedger:
         self._with_repair(check)
 
     def commit(self, progress: Progress, files: Sequence[DataFile] = ()) -> None:
-        """Commit the files and a new record in one version, which the batches of other sources may share."""
+        """Commit new data files together with the record of how far the queue is archived.
+
+        The same Delta commit may also contain the batches of other queues.
+        """
         queue, store = self._source.queue, self._source.store
 
         def batch(table: DeltaTable, records: Records) -> list[AddAction]:
@@ -153,7 +180,7 @@ class DeltaLedger:
         self.progress = progress
 
     def compact(self, count: Count) -> None:
-        """Do nothing: the files of all sources are merged together."""
+        """Do nothing: in a Delta table, the files of all queues are merged together."""
 
     def _check_files(self, table: DeltaTable) -> None:
         # See `maintenance.vacuum` for why this keeps a vacuum from deleting the files.
@@ -166,7 +193,10 @@ class DeltaLedger:
             raise RulesChangedError
 
     def _current(self, record: Record) -> Progress:
-        """Return the stored progress, which may have more gaps. Raises `BusyError` if it differs otherwise."""
+        """Return the queue's progress as stored in the table, which may list more missing messages.
+
+        Raises `BusyError` if it differs from the progress in memory in any other way.
+        """
         stored = record.get(self._source.store)
         if stored is None or replace(stored, gaps=self.progress.gaps) != self.progress:
             root = self._destination.root
@@ -174,7 +204,10 @@ class DeltaLedger:
         return stored
 
     def _with_repair(self, step: Callable[[], None]) -> None:
-        """Repeat a step that finds another progress, whose cause may be an overwritten commit."""
+        """Call `step`.
+
+        If it finds that the queue's stored progress has changed, repair any overwritten commit and call it once more.
+        """
         try:
             step()
         except _ProgressChangedError:

@@ -1,8 +1,11 @@
-"""Commits to a Delta table by compare-and-swap, durably, from any thread.
+"""Writes durable commits to a Delta table's log. It can be used from any thread.
 
-A commit is a conditional write of the log's next file. If another writer was first, the change is prepared again from
-the new version, so a paused or second run can neither repeat nor undo a batch. deltalake reads the log and writes its
-checkpoints. It makes no commit after the first one, because its commits also clean the log.
+A commit creates the log's next file, on the condition that this file does not exist yet. If another writer has created
+it first, the change is prepared again for the new table version. A job that was paused, or a second job, can therefore
+neither duplicate nor undo a batch of messages.
+
+The deltalake library reads the log, writes checkpoints, and makes the table's first commit. It is not used for later
+commits, because it would also delete old log files.
 """
 
 import json
@@ -42,22 +45,25 @@ T = TypeVar("T")
 COMMIT_ATTEMPTS = 30
 MAX_BACKOFF_SECONDS = 2.0
 SYNCED_VERSIONS = 20
-"""Versions before the loaded one that are made durable, in case their writer was killed before it did so."""
+"""Number of earlier table versions whose log files are fsynced along with the current version.
+
+The process that wrote those files may have been killed before it could fsync them.
+"""
 
 
 class Change(NamedTuple):
-    """A commit that adds new rows or positions."""
+    """A Delta commit that adds new data files, or records how far queues are archived, or both."""
 
     actions: Sequence[AddAction] = ()
     transactions: Sequence[Transaction] = ()
 
 
 class Revision(NamedTuple):
-    """A commit that changes what a table has."""
+    """A commit that changes a table's existing files, schema or properties."""
 
     entries: Sequence[Entry]
     condition: str = ""
-    """That of the rows which it deletes."""
+    """The SQL condition of the rows that the commit deletes, or empty if it is not a deletion."""
 
 
 def create_table(
@@ -91,7 +97,7 @@ def create_table(
 
 
 class DeltaLog:
-    """An existing table. Methods raise `ForebayError` and `OSError`."""
+    """Reads and commits to the log of an existing Delta table. Methods raise `ForebayError` and `OSError`."""
 
     def __init__(self, destination: Destination) -> None:
         self._destination = destination
@@ -100,13 +106,13 @@ class DeltaLog:
         self._access: object = None
         self._synced = -1
         self._head: str | None = None
-        """The storage's version of the loaded commit's file."""
+        """The storage's version tag of the loaded commit's file, by which an overwrite is detected."""
         self._needs_checkpoint = False
         self.copies = CommitCopies(destination.storage, destination.root)
 
     @contextmanager
     def latest(self) -> Iterator[DeltaTable]:
-        """Lend the latest version of the table to one thread."""
+        """Yield the latest version of the table, while holding a lock that excludes other threads."""
         root, spark = self._destination.root, self._destination.spark
         with self._lock, delta_errors(f"access the table {root}"):
             table, self._table = self._table, None  # after an error, it is reloaded
@@ -129,9 +135,10 @@ class DeltaLog:
             self._table = None
 
     def commit(self, prepare: Callable[[DeltaTable], Change | Revision | None]) -> None:
-        """Commit a change as the very next version after the one that it was prepared for.
+        """Call `prepare` with the latest table version, and commit its result as the next version.
 
-        If another writer takes that version, `prepare` is called again. It returns None if nothing is left to do.
+        If another writer commits that version first, `prepare` is called again with the newer table. If `prepare`
+        returns None, nothing is committed.
         """
 
         def attempt(table: DeltaTable) -> None:
@@ -154,11 +161,14 @@ class DeltaLog:
                 log.warning("the table's log gets no checkpoint this time: %s", error)
 
     def set_properties(self, choose: Callable[[DeltaTable], Mapping[str, str]]) -> None:
-        """Commit the properties that a function returns, if any. deltalake's own call would also clean the log."""
+        """Commit the table properties that `choose` returns for the latest version, if it returns any.
+
+        deltalake's own method is avoided because it would also delete old log entries.
+        """
         self.commit(lambda table: Revision([metadata_entry(table, chosen)]) if (chosen := choose(table)) else None)
 
     def update(self, operation: Callable[[DeltaTable], T]) -> T:
-        """Apply an operation to the latest version, again and again while it conflicts with other writers."""
+        """Apply an operation to the latest version, and retry it with backoff if it conflicts with another writer."""
         for attempt in range(COMMIT_ATTEMPTS):
             with self.latest() as table:
                 version = table.version()
@@ -172,7 +182,10 @@ class DeltaLog:
         raise BusyError(f"other writers keep committing to {self._destination.root} first: run fewer jobs on it")
 
     def checkpoint(self) -> Location:
-        """Summarize the latest version, without which no earlier one can ever leave the log. Return the file."""
+        """Write a Delta checkpoint of the table's latest version, unless it exists, and return the checkpoint file.
+
+        Earlier versions cannot be deleted from the log without a checkpoint.
+        """
         self.reload()
         self.set_properties(respelled_retention)  # or the checkpoint would forget files that are still retained
         with self.latest() as table:
@@ -184,7 +197,7 @@ class DeltaLog:
         return file
 
     def _write(self, version: int, data: bytes) -> None:
-        """Raise `ConflictError` if another writer has taken the version."""
+        """Create the commit file of a version. Raises `ConflictError` if another writer has created it first."""
         storage, file = self._destination.storage, commit_file(self._destination.root, version)
         try:
             storage.replace(file, data, None)
@@ -202,7 +215,10 @@ class DeltaLog:
         return self._destination.storage.version(commit_file(self._destination.root, table.version()))
 
     def _sync(self, version: int) -> None:
-        """Make a local log durable up to a version, which deltalake does not do."""
+        """Flush the Delta log files up to `version` to disk (fsync), if the table is on a local file system.
+
+        The deltalake library does not flush them itself.
+        """
         if not self._destination.root.is_local or version == self._synced:
             return
         directory = Path(self._destination.root.path, LOG)

@@ -1,24 +1,33 @@
-"""Decides how to repeat a commit that another engine has overwritten, so that no row is doubled or undeleted.
+"""Repairs a Delta table after another engine, such as delta-spark, has overwritten a commit.
 
-The job's own commit:
+The repair must neither duplicate rows nor bring back deleted ones. A change that cannot be repeated is recorded as a
+gap, which tells the user that something is missing from the archive.
 
-- A batch adds its files again and advances its progress, because its queue no longer has the messages. It is dropped
-  if another run has written the same batch since, which would double its rows.
-- If a DELETE or a schema change has followed, the batch's files are copied, without the rows that the DELETE would
-  have found and with the present types. They become a gap if that condition is not exact, or if a file is gone.
-- A merge, backfill or deletion is repeated if its inputs are still in the table, or if a later commit has used its
-  results. Otherwise its files would undo the other engine's change: a merge is dropped, and a backfill is lost.
-- A deletion also runs again, because the other engine may have moved its rows to new files.
-- A schema change is repeated, with the files that the table has now. It is lost if another one has followed, which it
+What happens to the archive job's overwritten commit depends on its kind:
+
+- New messages: their files are added again, and the queue's progress is restored, because the queue no longer has them.
+  This is skipped if another run has since archived the same batch.
+
+- New messages, followed by a DELETE or a schema change: their files are copied with the current column types and
+  without the rows that the DELETE matches. The messages become a gap if the log does not state the DELETE's condition
+  exactly, or if a file is gone.
+
+- A file merge, backfill or deletion: it is repeated if its input files are still in the table, or if a later commit has
+  used its output. Otherwise it would undo the other engine's change, so a merge is skipped and a backfill is lost. A
+  deletion's condition is also applied again, because the other engine may have moved the rows to new files.
+
+- A schema change: it is repeated on the table's current files. It is lost if a later schema change exists, which it
   would undo, or if a new value does not fit.
 
-The other engine's commit, if a checkpoint or a merge was written before it arrived and ignores it:
+The table may also ignore the other engine's commit, if a checkpoint or a merge was written before that commit arrived:
 
-- It is repeated as it is if its inputs are still in the table, and the schema has not changed.
-- Otherwise a DELETE with an exact condition runs again, on the messages up to its time. Any other change is lost.
-- If both its new files and those of the later merge are in the table, it is undone, because their rows are doubled.
+- The commit is repeated unchanged if its input files are still in the table and the schema is the same.
 
-A lost change is recorded as a gap.
+- Otherwise, a DELETE with an exact condition is applied again to the messages received up to its time. Any other change
+  is lost.
+
+- If the table has both the commit's new files and those of the later merge, their rows are duplicated, so the commit is
+  undone.
 """
 
 import json
@@ -58,7 +67,7 @@ _REPEATABLE = {"add", "remove", "cdc", "metaData", "protocol", "txn", "domainMet
 
 
 class OverwrittenCommit:
-    """The entries of a lost commit. Methods raise `ForebayError` and `OSError`."""
+    """Plans the repair of a commit that another engine has overwritten. Methods raise `ForebayError` and `OSError`."""
 
     def __init__(self, destination: Destination, version: int, entries: Sequence[Entry]) -> None:
         self._destination = destination
@@ -67,17 +76,23 @@ class OverwrittenCommit:
         self._entries = entries
         summary = next(iter(_actions(entries, "commitInfo")), {})
         self.condition: str = summary.get("operationParameters", {}).get("predicate", "")
-        """That of a deletion."""
+        """The SQL condition of the overwritten commit if it was a deletion, or else empty."""
         self.outcome = ""
-        """What `repeat` has decided, for the log."""
+        """A phrase that says how the overwritten commit was repaired. `repeat` sets it, for use in a warning."""
         self.deletions: set[str] = set()
-        """The conditions of the rows to delete after its commit, wherever they are now."""
+        """The SQL conditions of the deletions that must run again after the repair is committed."""
         self.is_change_lost = False
-        """Whether a change other than a batch cannot be repeated."""
+        """Whether a change to existing rows or to the schema is lost, because it cannot be committed again.
+
+        Lost batches of new messages are reported separately.
+        """
         self._widening = Widening(destination)
 
     def repeat(self, table: DeltaTable, records: Records) -> tuple[list[Entry], list[LostRows]]:
-        """Update the records, and return the entries to commit and the messages that cannot be added again."""
+        """Plan the repair, and update the queues' progress records.
+
+        Return the log entries to commit, and the messages that cannot be added again.
+        """
         storage = self._destination.storage
         commits = [
             read_entries(storage, commit_file(self._root, version), b"{")
@@ -99,25 +114,28 @@ class OverwrittenCommit:
     ) -> tuple[list[Entry], list[LostRows]]:
         later = [entry for commit in commits for entry in commit]
         added, removed = _actions(self._entries, "add"), _actions(self._entries, "remove")
-        live = live_paths(table, self._root, [each["path"] for each in (*added, *removed)])
+        live = live_paths(table, self._root, [action["path"] for action in (*added, *removed)])
         # A job that had not noticed the loss may have merged these files, or deleted rows from them.
-        gone = {logged_location(self._root, each["path"]) for each in _actions(later, "remove")}
-        missing = [each for each in added if each["path"] not in live and self._location(each) not in gone]
+        gone = {logged_location(self._root, action["path"]) for action in _actions(later, "remove")}
+        missing = [action for action in added if action["path"] not in live and self._location(action) not in gone]
         if metadata := _actions(self._entries, "metaData"):
             return self._change_schema(table, metadata[0], _actions(later, "metaData")), []
         if removed:
-            return self._rewrite(missing, [each for each in removed if each["path"] in live]), []
+            return self._rewrite(missing, [action for action in removed if action["path"] in live]), []
         superseded = self._restore_progress(records, later)
-        new_rows = [each for each in missing if each["dataChange"] and _source(each)[:2] not in superseded]
+        new_rows = [action for action in missing if action["dataChange"] and _source(action)[:2] not in superseded]
         # The overwriting commit does not count: had it noticed the conflict, it would have come first.
         summaries = _actions((entry for commit in commits[1:] for entry in commit), "commitInfo")
-        deletions = [each for each in summaries if each.get("operation") == "DELETE"]
+        deletions = [summary for summary in summaries if summary.get("operation") == "DELETE"]
         return self._append(table, new_rows, deletions, is_retyped=bool(_actions(later, "metaData")))
 
     def _repeat_hidden(
         self, table: DeltaTable, entries: Sequence[Entry], commits: Sequence[Sequence[Entry]]
     ) -> list[Entry]:
-        """Repeat the other engine's commit if a checkpoint or a merge was written before it arrived, and ignores it."""
+        """Return the log entries that repeat another engine's late commit, which the table now ignores.
+
+        That happens if a checkpoint or a merge was written before the commit arrived.
+        """
         changes = [entry for entry in entries if entry.keys() & _REPEATABLE]
         if any(all(entry in commit for entry in changes) for commit in commits):  # by an earlier attempt
             return []
@@ -134,14 +152,19 @@ class OverwrittenCommit:
         if removed <= live and not is_altered and not _actions(self._entries, "metaData"):
             return changes
         if metadata or any(
-            each.get("dataChange") for each in (*_actions(entries, "add"), *_actions(entries, "remove"))
+            action.get("dataChange") for action in (*_actions(entries, "add"), *_actions(entries, "remove"))
         ):
             self.is_change_lost |= not self._delete_again(table, entries)
         # If both its files and those of the later merge count, their rows are doubled.
         return _undo(entries, _paths(later, "remove")) if removed and added and added <= live else []
 
     def _delete_again(self, table: DeltaTable, entries: Sequence[Entry]) -> bool:
-        """Note a commit's deletion, without the messages that came later. Return False unless it states one exactly."""
+        """Schedule the DELETE in a commit's log entries to run again, by adding its condition to `deletions`.
+
+        The condition is restricted to the messages that were received no later than the last one in the files that the
+        commit removed. If that time is unknown, the commit's own time is the limit. Return False if the commit is not a
+        DELETE, or if the log does not state its condition exactly.
+        """
         summary = next(iter(_actions(entries, "commitInfo")), {})
         if summary.get("operation") == "DELETE":
             with suppress(ConditionError):
@@ -155,7 +178,11 @@ class OverwrittenCommit:
         return False
 
     def _change_schema(self, table: DeltaTable, metadata: dict[str, Any], later: list[dict[str, Any]]) -> list[Entry]:
-        """Repeat a change of the schema, and widen the files that the table has now, unless another has followed."""
+        """Return the Delta log entries that repeat an overwritten schema change.
+
+        The table's current files are rewritten with the wider column types where needed. Nothing is repeated if another
+        schema change has followed, or if a value does not fit the schema.
+        """
         if later:
             self.is_change_lost = metadata not in later
             return []
@@ -167,29 +194,39 @@ class OverwrittenCommit:
             return []
 
     def _rewrite(self, missing: list[dict[str, Any]], remaining: list[dict[str, Any]]) -> list[Entry]:
-        """Repeat a merge, a backfill or a deletion if its inputs are unchanged, or if its results were used."""
+        """Return the Delta log entries that redo an overwritten commit which had replaced data files.
+
+        Such a commit is a file merge, a backfill or a deletion. It is redone only if its input files are still in the
+        table, or if a later commit has used its output files. Otherwise the result is empty.
+        """
         is_used = len(missing) < len(_actions(self._entries, "add"))
         has_inputs = len(remaining) == len(_actions(self._entries, "remove"))
-        if (is_used or has_inputs) and all(self._destination.storage.exists(self._location(each)) for each in missing):
-            changes = [] if is_used else [{"cdc": each} for each in _actions(self._entries, "cdc")]
-            return [*({"add": each} for each in missing), *({"remove": each} for each in remaining), *changes]
+        if (is_used or has_inputs) and all(
+            self._destination.storage.exists(self._location(action)) for action in missing
+        ):
+            changes = [] if is_used else [{"cdc": action} for action in _actions(self._entries, "cdc")]
+            return [*({"add": action} for action in missing), *({"remove": action} for action in remaining), *changes]
         if not self.condition:
-            self.is_change_lost = any(each["dataChange"] for each in _actions(self._entries, "remove"))
+            self.is_change_lost = any(action["dataChange"] for action in _actions(self._entries, "remove"))
             self.outcome = "that merge is left to the next one"
         return []
 
     def _restore_progress(self, records: Records, later: Sequence[Entry]) -> set[tuple[str, str]]:
-        """Advance the records again. Return each queue and Store whose batch another run has written anew."""
+        """Put back the records of how far each queue is archived, as the overwritten commit had written them.
+
+        A queue is skipped if another run of the job has since archived the same batch again. Return the skipped queues
+        as (queue, Store) pairs.
+        """
         superseded = set()
         for transaction in _actions(self._entries, "txn"):
             if (queue := recorded_queue(transaction["appId"])) is None:
                 continue
             following = [
-                self._record(queue, each) for each in _actions(later, "txn") if each["appId"] == transaction["appId"]
+                self._record(queue, txn) for txn in _actions(later, "txn") if txn["appId"] == transaction["appId"]
             ]
             record = records[queue]
             for store, lost in self._record(queue, transaction).items():
-                rivals = (each[store] for each in following if store in each and each[store].batch == lost.batch)
+                rivals = (newer[store] for newer in following if store in newer and newer[store].batch == lost.batch)
                 if any(rival.committed_at != lost.committed_at for rival in rivals):
                     superseded.add((queue, store))
                 elif _is_ahead(lost, record.get(store), record.values()):
@@ -204,7 +241,7 @@ class OverwrittenCommit:
         for file in files:
             try:
                 if deletions or is_retyped:
-                    entries += self._copy(table, file, [logged_deletion(each, 0).condition for each in deletions])
+                    entries += self._copy(table, file, [logged_deletion(info, 0).condition for info in deletions])
                     continue
                 if self._destination.storage.exists(self._location(file)):
                     entries.append({"add": file})
@@ -216,7 +253,11 @@ class OverwrittenCommit:
         return entries, [LostRows(*source, count, ()) for source, count in lost.items()]
 
     def _copy(self, table: DeltaTable, action: dict[str, Any], conditions: Sequence[str]) -> list[Entry]:
-        """Copy a file with the table's present types, and without the rows that later deletions would have found."""
+        """Copy a data file of an overwritten commit, and return the Delta log entries that add the copy.
+
+        The copy has the table's current column types. It omits the rows that match `conditions`, which come from DELETE
+        statements that ran while the file was missing from the table.
+        """
         destination, schema = self._destination, table_schema(table)
         queue = action["partitionValues"]["queue"]
         file = StoredFile(self._location(action), queue, date.fromisoformat(action["partitionValues"]["date"]))
@@ -224,8 +265,8 @@ class OverwrittenCommit:
         written, _ = FilterTask(file, kept, schema, destination.table_target(queue))()
         copies = verify_files(destination.arrow_files(), written)
         entries = [
-            add_entry(logged_path(self._root, each), (queue, file.day), each, schema, data_change=True)
-            for each in copies
+            add_entry(logged_path(self._root, copy), (queue, file.day), copy, schema, data_change=True)
+            for copy in copies
         ]
         # This tells a second attempt that the file was dealt with.
         return [*entries, {"remove": _file_fields(action) | {"deletionTimestamp": action["modificationTime"]}}]
@@ -249,12 +290,15 @@ def _paths(entries: Iterable[Entry], kind: str) -> set[str]:
 
 
 def _undo(entries: Sequence[Entry], replaced: set[str]) -> list[Entry]:
-    """Exchange the files of a commit for its inputs again, except for those that were replaced since."""
+    """Return the Delta log entries that undo a commit.
+
+    They remove the files that it added, and add back the files that it removed, except those in `replaced`.
+    """
     now = int(time.time() * 1000)
-    inputs = [each for each in _actions(entries, "remove") if each["path"] not in replaced]
+    inputs = [action for action in _actions(entries, "remove") if action["path"] not in replaced]
     return [
-        *({"add": _file_fields(each) | {"modificationTime": now}} for each in inputs),
-        *({"remove": _file_fields(each) | {"deletionTimestamp": now}} for each in _actions(entries, "add")),
+        *({"add": _file_fields(action) | {"modificationTime": now}} for action in inputs),
+        *({"remove": _file_fields(action) | {"deletionTimestamp": now}} for action in _actions(entries, "add")),
     ]
 
 
@@ -268,7 +312,7 @@ def _has_metadata(table: DeltaTable, metadata: dict[str, Any]) -> bool:
 
 
 def _source(action: dict[str, Any]) -> tuple[str, str, str]:
-    """Return the queue, the Store and the incarnation of a batch's file."""
+    """Return the queue, Store and queue incarnation ID of the rows that a Delta `add` action adds."""
     first = json.loads(action["stats"]).get("minValues", {})
     return action["partitionValues"]["queue"], first.get("store", ""), first.get("incarnation", "")
 

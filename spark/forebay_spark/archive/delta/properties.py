@@ -14,7 +14,7 @@ DEFAULT_LOG_RETENTION = timedelta(days=30)
 MIN_RETENTION = timedelta(hours=1)
 MAX_RETENTION = timedelta(days=365_000)
 CHECKPOINT_VERSIONS = 100
-"""The distance between checkpoints, unless the table sets `delta.checkpointInterval`."""
+"""Number of versions between checkpoints, unless the table sets `delta.checkpointInterval`."""
 
 _UNITS = ("microsecond", "millisecond", "second", "minute", "hour", "day", "week")
 _TERM = re.compile(rf"(-?)\s*(\d+\.?\d*)\s+({'|'.join(_UNITS)})")
@@ -22,7 +22,7 @@ _PLAIN_INTERVAL = re.compile(rf"interval \d+ ({'|'.join(_UNITS)})s?")
 
 
 def retention(table: "DeltaTable") -> timedelta:
-    """Return the time for which files are kept after they have left the table."""
+    """Return how long a data file is kept on storage after a commit has removed it from the table."""
     return _duration(_value(table, RETENTION_PROPERTY)) or DEFAULT_RETENTION
 
 
@@ -37,19 +37,25 @@ def format_interval(duration: timedelta) -> str:
 
 
 def respelled_retention(table: "DeltaTable") -> dict[str, str]:
-    """Return the property to set if deltalake would misread the retention. It takes "30 days" for its default."""
+    """Return the retention property in a spelling that deltalake understands, or {} if no change is needed.
+
+    deltalake ignores a value such as "30 days", and uses its default.
+    """
     text = table.metadata().configuration.get(RETENTION_PROPERTY, "")
     duration = _duration(text.lower())
     return {RETENTION_PROPERTY: format_interval(duration)} if duration and not _PLAIN_INTERVAL.fullmatch(text) else {}
 
 
 def cleans_log(table: "DeltaTable") -> bool:
-    """Return whether expired versions may leave the log."""
+    """Return whether the table's properties allow expired versions to be deleted from the Delta log."""
     return _value(table, "delta.enableExpiredLogCleanup") != "false"
 
 
 def protected_version(table: "DeltaTable") -> int:
-    """Return the version before which the log may only be deleted as a whole, or 0."""
+    """Return the version below which Delta's checkpoint protection applies, or 0 if it is not set.
+
+    The log before that version may only be deleted as a whole.
+    """
     return _number(table, "delta.requireCheckpointProtectionBeforeVersion")
 
 
@@ -64,12 +70,12 @@ def is_append_only(table: "DeltaTable") -> bool:
 
 
 def has_change_feed(table: "DeltaTable") -> bool:
-    """Return whether readers expect files with the deleted rows."""
+    """Return whether the table has a change data feed, so that deletions must write files with the deleted rows."""
     return (_value(table, "delta.enableChangeDataFeed") or _value(table, "delta.enableChangeDataCapture")) == "true"
 
 
 def maps_columns(table: "DeltaTable") -> bool:
-    """Return whether columns can have other names in the files."""
+    """Return whether the table uses column mapping, so that columns can have other names in the files."""
     return _value(table, "delta.columnMapping.mode") not in ("", "none")
 
 

@@ -1,4 +1,4 @@
-"""What Delta's protocol demands of those who read and write a table: its features and its constraints."""
+"""Checks a Delta table's protocol features against what Forebay supports, and reads its constraints."""
 
 import json
 from collections.abc import Iterable, Iterator, Mapping
@@ -14,9 +14,15 @@ if TYPE_CHECKING:
 MAX_READER_VERSION = 3
 MAX_WRITER_VERSION = 7
 READER_FEATURES = {"columnMapping", "timestampNtz", "v2Checkpoint", "vacuumProtocolCheck", "variantType"}
-"""Column mapping may be available, but not in use."""
+"""The Delta reader features that Forebay supports.
+
+A table may list `columnMapping` as a feature, but must not actually map its column names.
+"""
 _COLUMN_FEATURES = {"delta.generationExpression": "generatedColumns", "delta.identity.start": "identityColumns"}
-"""Likewise, by the key in a column's metadata that shows their use."""
+"""Maps a key in a column's metadata to the Delta writer feature that the column then uses.
+
+The jobs can write to a table that enables these features, but only if no column uses them.
+"""
 WRITER_FEATURES = {
     *READER_FEATURES,
     *_COLUMN_FEATURES.values(),
@@ -28,7 +34,7 @@ _CONSTRAINT_PREFIX = "delta.constraints."
 
 
 def check_readable(table: "DeltaTable", root: Location) -> None:
-    """Raise `ArchiveError` unless the table's files can be read as they are."""
+    """Raise `ArchiveError` if reading the table needs a Delta feature or version that Forebay lacks."""
     protocol = table.protocol()
     unknown = set(protocol.reader_features or ()) - READER_FEATURES
     if maps_columns(table):
@@ -39,7 +45,7 @@ def check_readable(table: "DeltaTable", root: Location) -> None:
 
 
 def check_writable(table: "DeltaTable", root: Location) -> None:
-    """Raise `ArchiveError` if the table requires something of its writers that the jobs do not do."""
+    """Raise `ArchiveError` if writing to the table needs a Delta feature that Forebay does not support."""
     protocol = table.protocol()
     unknown = set(protocol.writer_features or ()) - WRITER_FEATURES
     for field in table.schema().fields:

@@ -1,7 +1,10 @@
-"""Stores the progress of a Delta table's queues.
+"""Stores how far each queue has been archived, atomically with the commits of a Delta table.
 
-A Delta transaction holds one number. Here it names an immutable file with the progress of one queue name in every
-Store, so the commit that adds a batch's files also replaces that record.
+A Delta application transaction can hold only one number, which is too little for this information. The information is
+therefore written to a new, immutable file, and the transaction holds that file's number. One commit can then both add a
+batch of messages and switch to the new file.
+
+Each file covers one queue name, with an entry for every Store that has a queue of that name.
 """
 
 import json
@@ -17,21 +20,24 @@ from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import ArrowFiles, Storage
 
 EXAMINED = "forebay.examined"
-"""The transaction that has the version up to which the log was searched for a RESTORE."""
+"""Application ID of the Delta `txn` action that records how far the log was searched for RESTORE commits."""
 _PREFIX = "forebay/"
 _END_OF_TIME_MS = 253_402_300_799_000
 
 Record = Mapping[str, Progress]
-"""The progress of one queue name, by Store."""
+"""For one queue name, maps the name of each Store to how far that Store's queue has been archived."""
 
 
 def record_number(table: DeltaTable, queue: str) -> int:
-    """Return the number of a queue's current record, or 0 if it has none."""
+    """Return the number of a queue's current progress record, or 0 if it has none."""
     return table.transaction_version(_application_id(queue)) or 0
 
 
 def read_record(storage: Storage, layout: QueueLayout, number: int) -> dict[str, Progress]:
-    """Return the record with a number. Raises `ArchiveError` or `OSError`."""
+    """Read the numbered file that records how far a queue is archived, and return its contents by Store.
+
+    Raises `ArchiveError` or `OSError`.
+    """
     file = layout.positions / f"{number}.json"
     try:
         stores = json.loads(storage.read(file))["stores"] if number else {}
@@ -44,7 +50,10 @@ def read_record(storage: Storage, layout: QueueLayout, number: int) -> dict[str,
 
 
 def write_record(storage: Storage, layout: QueueLayout, previous: int, record: Record) -> Transaction:
-    """Store a record under a new number, and return the transaction that makes it count."""
+    """Write how far a queue has been archived to a new numbered file.
+
+    Return the Delta transaction that holds the file's number. The file takes effect when that transaction is committed.
+    """
     # While the clock is behind, the number after `previous` can belong to an attempt that was never committed.
     number = max(previous, time.time_ns() // 1000) + 1 + secrets.randbelow(1_000_000)
     data = json.dumps({"stores": {store: progress.to_json() for store, progress in record.items()}})
@@ -53,21 +62,25 @@ def write_record(storage: Storage, layout: QueueLayout, previous: int, record: R
 
 
 def lasting_transaction(application_id: str, number: int) -> Transaction:
-    """Return a transaction that `delta.setTransactionRetentionDuration` cannot expire.
+    """Return a Delta application transaction that never expires, because it is dated far in the future.
 
-    With that property, delta-spark forgets the transactions that are older, and at once those that have no time.
+    If a table sets `delta.setTransactionRetentionDuration`, delta-spark discards the transactions that are older than
+    that duration. It discards those without a timestamp immediately.
     """
     return Transaction(application_id, number, _END_OF_TIME_MS)
 
 
 def expiring_applications(files: ArrowFiles, checkpoint: Location) -> list[str]:
-    """Return the IDs of the jobs' transactions in a checkpoint that have no time, as before release 0.7.0."""
+    """Find the archive job's `txn` actions that have no `lastUpdated` time in a Delta checkpoint.
+
+    Return their application IDs. Releases before 0.7.0 wrote such actions.
+    """
     try:
         with open_parquet(files, files.open(), checkpoint) as parquet:
             transactions = parquet.read(["txn"]).drop_null().to_pylist()
     except FileNotFoundError:  # another engine's checkpoint of this version has another name
         return []
-    untimed = (each["txn"]["appId"] for each in transactions if each["txn"].get("lastUpdated") is None)
+    untimed = (row["txn"]["appId"] for row in transactions if row["txn"].get("lastUpdated") is None)
     return [name for name in untimed if recorded_queue(name) or name == EXAMINED]
 
 
@@ -78,7 +91,7 @@ def largest_body(table: DeltaTable, storage: Storage, root: Location, queues: It
 
 
 def recorded_queue(application_id: str) -> str | None:
-    """Return the queue whose record a transaction names, or None for another transaction."""
+    """Return the queue whose progress a Delta transaction records, or None for any other transaction."""
     return application_id.removeprefix(_PREFIX) if application_id.startswith(_PREFIX) else None
 
 
@@ -87,7 +100,10 @@ def _application_id(queue: str) -> str:
 
 
 class Records:
-    """The records of one version, read on demand, and the changes that a commit makes to them."""
+    """Reads and updates the records of how far each queue is archived, for one version of a Delta table.
+
+    Each record is read on first use. Changes stay in memory until `write` stores them for the next commit.
+    """
 
     def __init__(self, storage: Storage, root: Location, table: DeltaTable) -> None:
         self._storage = storage
@@ -97,7 +113,10 @@ class Records:
         self._changed: dict[str, dict[str, Progress]] = {}
 
     def __getitem__(self, queue: str) -> dict[str, Progress]:
-        """Return a queue's record, which the caller may change. Raises `ArchiveError` or `OSError`."""
+        """Return how far a queue is archived, by Store, as a dict whose changes `write` will store.
+
+        Raises `ArchiveError` or `OSError`.
+        """
         if queue not in self._stored:
             number = record_number(self._table, queue)
             record = read_record(self._storage, QueueLayout(self._root, queue), number)
@@ -106,7 +125,10 @@ class Records:
         return self._changed[queue]
 
     def write(self) -> list[Transaction]:
-        """Store the records that have changed, and return their transactions. Raises `OSError`."""
+        """Write each changed progress record to a new file.
+
+        Return the Delta transactions that make those files current. Raises `OSError`.
+        """
         return [
             write_record(self._storage, QueueLayout(self._root, queue), number, self._changed[queue])
             for queue, (number, record) in self._stored.items()

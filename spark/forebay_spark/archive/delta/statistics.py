@@ -1,7 +1,8 @@
-"""The statistics by which readers skip the files of a table.
+"""Computes the per-file minimum and maximum values by which readers skip files of a Delta table.
 
-deltalake's Arrow reader takes a missing bound for null, and then skips a file that has matching rows. So the table's
-property `delta.dataSkippingStatsColumns` lists only columns that have bounds in every file.
+If a file lacks these statistics for a column, deltalake's Arrow reader treats them as null. It then skips the file even
+if it has matching rows. The table property `delta.dataSkippingStatsColumns` therefore lists only the columns that have
+statistics in every file.
 """
 
 import sys
@@ -17,13 +18,14 @@ from forebay_spark.archive.columns import TIMESTAMP, file_schema
 
 STATISTICS_PROPERTY = "delta.dataSkippingStatsColumns"
 ALWAYS_BOUNDED = ("position", "timestamp", "priority")
-"""The columns for which every release has written bounds."""
+"""The columns for which every Forebay release has written minimum and maximum file statistics."""
 MAX_COLUMNS = 32
 MAX_STRING_LENGTH = 64
 MAX_DECIMAL_PRECISION = 15
-"""When deltalake rewrites a file, it rounds the bounds of a decimal to a float.
+"""Maximum precision of a decimal column that gets minimum and maximum statistics.
 
-See https://github.com/delta-io/delta-rs/issues/3905.
+When deltalake rewrites a file, it rounds these statistics to floats, which makes them wrong for longer decimals. See
+https://github.com/delta-io/delta-rs/issues/3905.
 """
 
 _LAST_CHARACTER = chr(sys.maxunicode)
@@ -32,7 +34,11 @@ _LAST_MILLISECOND = (datetime.fromisoformat("9999-12-31T23:59:59.999") - _EPOCH)
 
 
 def bounded_columns(schema: pa.Schema) -> pa.Schema:
-    """Return the columns that get bounds. Readers disagree on NaN, and Spark refuses booleans in the property."""
+    """Return the columns that get minimum and maximum statistics in the Delta log.
+
+    Floats are excluded because readers disagree on how to treat NaN. Booleans are excluded because Spark rejects them
+    in the table property `delta.dataSkippingStatsColumns`.
+    """
     fields = [
         field for field in file_schema(schema) if _has_order(field.type) and column_name(field.name) == field.name
     ]
@@ -46,7 +52,10 @@ def _has_order(kind: pa.DataType) -> bool:
 
 
 def statistics(footer: pq.FileMetaData, schema: pa.Schema) -> str:
-    """Describe a file that Arrow has written for a table with this schema. A column that it lacks is all null."""
+    """Build a data file's Delta statistics, as JSON, from the Parquet footer that Arrow has written.
+
+    A column of `schema` that the file lacks counts as all null.
+    """
     found: dict[str, Any] = {"numRecords": footer.num_rows, "minValues": {}, "maxValues": {}, "nullCount": {}}
     groups = [footer.row_group(group) for group in range(footer.num_row_groups)]
     indexes = {footer.schema.column(index).path: index for index in range(footer.num_columns)}

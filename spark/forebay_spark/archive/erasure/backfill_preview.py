@@ -1,4 +1,8 @@
-"""Finds the rows that a condition selects only because no backfill has filled one of its columns yet."""
+"""Finds the rows that a deletion would match only because a new column is still empty in them.
+
+Rows that were archived before a column was added have null there until a backfill parses their message bodies. A
+condition such as `country IS NULL` would delete those rows by mistake.
+"""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
@@ -22,20 +26,36 @@ from forebay_spark.storage import ArrowFiles
 
 @dataclass
 class Preview:
-    """What a backfill would change about some selected rows."""
+    """The effect that a backfill would have on the rows that a deletion's condition selects."""
 
     spared: int = 0
-    """The rows that the condition would no longer select."""
+    """Number of rows that the condition would no longer select after a backfill.
+
+    The rows that `undecided` counts are not included.
+    """
     filled: set[str] = field(default_factory=set)
-    """The columns in which a backfill may change a selected row."""
+    """The columns that a backfill may change in the rows that the DELETE condition matches.
+
+    A backfill recomputes columns from the stored message bodies.
+    """
     undecided: Counter[str] = field(default_factory=Counter)
-    """The selected rows that are older than a column, and whose value cannot be derived here."""
+    """For each column, the number of matching rows whose value after a backfill is unknown.
+
+    These rows were archived before the column was added. Either they have no stored body, or only Spark can compute the
+    column.
+    """
     bytes: int = 0
-    """The size of the changed rows."""
+    """Size in bytes of the matching rows that a backfill may change, excluding undecided rows.
+
+    A row is undecided if one of its values after the backfill is unknown. Such rows are counted in `undecided`.
+    """
 
 
 class BackfillPreview:
-    """Evaluates a condition again for its rows, with the values that a backfill would read from their bodies."""
+    """Checks whether the rows that match a deletion's condition would still match after a backfill.
+
+    A backfill fills the new columns of older rows by parsing their message bodies. This class simulates one in memory.
+    """
 
     def __init__(self, schema: pa.Schema, history: SchemaHistory, condition: str) -> None:
         self._schema = schema
@@ -43,9 +63,10 @@ class BackfillPreview:
         self._searches = FileSearches(history, used_names(condition))
 
     def run(self, destination: Destination, files: Sequence[TableFile]) -> Preview:
-        """Examine files, but stop after the first portion of rows of which a backfill would spare any.
+        """Simulate a backfill of the files, and return its effect on the rows that match the condition.
 
-        Raises `ForebayError` or `OSError`.
+        The rows are examined in chunks. The search stops after the first chunk with a row that would no longer match,
+        so the counts may be partial. Raises `ForebayError` or `OSError`.
         """
         total = Preview()
         portion_bytes = 0
@@ -61,7 +82,7 @@ class BackfillPreview:
         return total
 
     def _examine(self, access: ArrowFiles, files: Sequence[TableFile]) -> Iterator[Preview]:
-        """Yield a preview for each batch of selected rows."""
+        """Simulate a backfill of the rows that match the condition, and yield its effect on each batch."""
         for chunk in in_chunks(self._filled_rows(access, files)):
             rows = pa.Table.from_batches([batch for _, batch in chunk])
             is_spared = remaining_rows(rows, self._condition) if len(rows) else np.zeros(0, np.bool_)
@@ -83,11 +104,15 @@ class BackfillPreview:
         file_system = access.open()
         for file in files:
             with open_parquet(access, file_system, file.location) as parquet:
-                if any(each.may_change(parquet) for each in self._searches.of(file)):
+                if any(search.may_change(parquet) for search in self._searches.of(file)):
                     yield file
 
     def _fill(self, file: TableFile, rows: pa.RecordBatch) -> tuple[Preview, pa.RecordBatch]:
-        """Return those rows, with their new values, of which all values are known and some may be new."""
+        """Fill the rows' newer columns from their message bodies in memory, as a backfill would.
+
+        Return a `Preview` of the effect, and the filled rows that may have changed. Rows are left out if one of their
+        new values cannot be determined.
+        """
         part = Preview()
         has_changed = np.zeros(len(rows), np.bool_)
         is_undecided = np.zeros(len(rows), np.bool_)

@@ -1,14 +1,15 @@
-"""Deletes the rows of a table that match a condition, while other jobs add and merge files.
+"""Deletes the rows that match a SQL condition from a Delta table, while other jobs write to it.
 
-A scan evaluates the condition, and then each task rewrites one file without the matching rows.
+The deletion works in passes. Each pass finds the files with matching rows, rewrites each of them without those rows in
+a separate task, and commits the results.
 
-- The first pass covers the files that the table has at its start. New files do not conflict with its commit, so a
-  running archive cannot starve it.
-- The second pass covers the files that were added meanwhile.
-- If another writer has replaced a matching file, or has widened a column, the rewritten file is outdated. It is
-  dropped, and a further pass examines the present files.
-- The new files of a pass share a name prefix, by which the unused ones are found and deleted. They stay if the commit's
-  outcome is unknown, because it may still arrive.
+- The first pass covers the files that the table has when the deletion starts. Files added later do not conflict with
+  its commit, so a running archive job cannot block it.
+- The second pass covers the files that were added during the first.
+- A rewritten file is outdated if another writer has replaced the original, or has widened a column's type. It is then
+  discarded, and a further pass examines the table's current files.
+- The files that a pass writes share a name prefix, so that the uncommitted ones can be found and deleted. They are kept
+  if the commit's outcome is unknown, because the commit may still succeed.
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -39,11 +40,17 @@ from forebay_spark.runtime.locations import Location
 
 MAX_PASSES = 10
 NULL_PARTITION = "__HIVE_DEFAULT_PARTITION__"
-"""Names the directory of rows without a queue or date, so that no reader takes their partition from its name."""
+"""Directory name for the rows whose partition column `queue` or `date` is null.
+
+It is Hive's standard name for null, so readers do not mistake it for a partition value.
+"""
 
 
 class TableDeletion:
-    """One deletion, by a condition that the caller has checked. Its methods raise `ForebayError` and `OSError`."""
+    """Deletes the rows of a Delta table that match a SQL condition.
+
+    The caller must have validated the condition. Methods raise `ForebayError` and `OSError`.
+    """
 
     def __init__(self, destination: Destination, log: DeltaLog, condition: str) -> None:
         self._destination = destination
@@ -77,11 +84,14 @@ class TableDeletion:
         return scan(self._destination, files, partial(matching_files, schema, self._condition))
 
     def _pass(self) -> bool:
-        """Rewrite the files that have matching rows, and return whether all of them were replaced."""
+        """Replace each data file that has rows to delete with a copy without those rows.
+
+        Return whether all replacements were committed.
+        """
         with self._log.latest() as table:
             schema = table_schema(table)
             has_feed = has_change_feed(table)
-            files = {StoredFile.of(each): each for each in self.candidates(table, schema)}
+            files = {StoredFile.of(file): file for file in self.candidates(table, schema)}
         tag = uuid4().hex[:12]
         tasks = {}
         for file, kept in list(self._matching(schema, list(files.values()))):
@@ -96,8 +106,11 @@ class TableDeletion:
         return len(replaced) == len(tasks)
 
     def candidates(self, table: DeltaTable, schema: pa.Schema) -> list[TableFile]:
-        """Return the files that are not examined yet, unless their statistics rule out a match."""
-        files = [each for each in table_files(table, self._root) if each.location not in self._clean]
+        """Return the table's files that may still have rows to delete.
+
+        Files that are known to have no match, from an earlier scan or from their statistics, are left out.
+        """
+        files = [file for file in table_files(table, self._root) if file.location not in self._clean]
         try:
             condition = skipping_predicate(self._condition, schema.names)
             with delta_errors("skip files"):
@@ -108,7 +121,10 @@ class TableDeletion:
         return [file for file in files if file.location.name in names]
 
     def _replace(self, tasks: dict[TableFile, FilterTask], schema: pa.Schema) -> list[Rewrite]:
-        """Run the tasks and commit their files. Return the rewrites that count, and delete the files of the others."""
+        """Run the tasks that copy files without the deleted rows, and commit the copies.
+
+        Return the replacements that were committed, and delete the copies that were not.
+        """
         replacement = Replacement(self._root, data_change=True)
         changes: dict[TableFile, list[DataFile]] = {}
 
@@ -148,7 +164,7 @@ class TableDeletion:
         return results
 
     def _discard(self, tasks: Collection[FilterTask], used: Collection[Location]) -> None:
-        """Delete the other files of these tasks, also those of their failed attempts."""
+        """Delete all files that these tasks wrote, even in failed attempts, except those in `used`."""
         storage = self._destination.storage
         targets = (
             (target, task.file.directory_date) for task in tasks for target in (task.target, task.changes) if target

@@ -1,4 +1,7 @@
-"""Counts the rows that may have the values of a condition in a form which it does not find."""
+"""Finds rows that a DELETE condition may fail to match because their data is encoded differently.
+
+For example, a body may contain the searched text with JSON escapes.
+"""
 
 import json
 import re
@@ -34,12 +37,15 @@ MISFIT = (
 )
 
 _ESCAPES = re.compile(rb'(?:\\+u[0-9a-fA-F]{4})+|\\+["/]')
-"""JSON that is a string within JSON has further backslashes."""
+"""Matches the escapes in a JSON body, with the extra backslashes of JSON that is nested in a JSON string."""
 _BINARY = re.compile("[\x00-\x08\x0e-\x1a\udc80-\udcff]")
 
 
 class NearMisses:
-    """The search for one condition. Its methods raise `ForebayError` or `OSError`."""
+    """Counts the rows that a DELETE condition may fail to match because their data is encoded differently.
+
+    For example, a body may contain the searched text with JSON escapes. Methods raise `ForebayError` or `OSError`.
+    """
 
     def __init__(self, schema: pa.Schema, condition: str) -> None:
         self._schema = schema
@@ -54,7 +60,7 @@ class NearMisses:
             self._checks[BINARY_HEADER] = self._count_binary_headers
 
     def count(self, destination: Destination, files: Sequence[TableFile]) -> Counter[str]:
-        """Return the number of rows for each of the warnings above."""
+        """Return the number of affected rows, by the text of the warning that applies to them."""
         found = Counter(dict.fromkeys([*self._checks, MISFIT], 0))
         if self._checks or (self._typed and self._values):
             for warning, count in scan(destination, files, self._examine):
@@ -90,7 +96,7 @@ class NearMisses:
         return self._count_unselected(rows.filter(is_binary))
 
     def _count_binary_headers(self, rows: pa.Table) -> int:
-        encoded = pa.array([b64encode(each.encode()).decode() for each in self._values])
+        encoded = pa.array([b64encode(value.encode()).decode() for value in self._values])
         headers = rows["headers"].combine_chunks()
         matches = np.append(0, np.asarray(pc.is_in(headers.items, encoded)).cumsum())
         return self._count_unselected(rows.filter(np.diff(matches[headers.offsets.to_numpy()]) > 0))
@@ -101,7 +107,7 @@ class NearMisses:
         names_ours = pc.match_substring_regex(rows["body_error"], rf"column ({names})\W")
         names_none = pc.invert(pc.match_substring(rows["body_error"], "column "))
         rows = rows.filter(pc.and_(pc.or_(names_ours, names_none), rows["body"].is_valid()))
-        values = b"|".join(re.escape(each.encode()) for each in self._values)
+        values = b"|".join(re.escape(value.encode()) for value in self._values)
         sought = re.compile(rb"(?<!\w)(?:%s)(?!\w)" % values, re.IGNORECASE)
         bodies = rows["body"].to_pylist()
         may_have_value = [_is_binary(body) or bool(sought.search(_ESCAPES.sub(_unescape, body))) for body in bodies]

@@ -1,7 +1,10 @@
-"""Counts the rows that were archived before a column of a condition, and that no backfill has filled.
+"""Counts the older rows that a deletion may miss because they lack the value of a newer column.
 
-A table does not record this: a merge adds the column as nulls, and a backfill leaves an unchanged file in place. So
-the bodies of the earlier rows with null are parsed again.
+A row that was archived before a column was added has null there, until a backfill fills it from the message body.
+
+The table does not record which rows were backfilled, and its files do not show it either. A file merge adds the new
+column with nulls, and a backfill does not rewrite a file in which nothing changes. This module therefore parses the
+bodies of the older rows that have null.
 """
 
 from collections import Counter
@@ -31,22 +34,33 @@ from forebay_spark.storage import ArrowFiles
 
 MAX_PARSED_ROWS = 1_000_000
 MAX_PARSED_BYTES = 512 << 20
-"""After the file in which a column reaches one of these limits, only its nulls are counted."""
+"""Maximum bytes of message bodies to parse when checking one column for missing values.
+
+Once this limit or `MAX_PARSED_ROWS` is reached, the bodies in later files are not parsed. The column's nulls in those
+files are only counted.
+"""
 CLOCK_MARGIN = timedelta(hours=1)
-"""A Store's clock may be ahead of the one that has dated a schema."""
+"""Allowance for clock skew when comparing a message's receive time with the time a column was added.
+
+The Store's clock may be ahead of the clock that timestamped the schema change.
+"""
 
 
 class OlderRows(NamedTuple):
-    """Numbers of rows by column."""
+    """For each column, counts of the rows that may lack its value because they predate the column."""
 
     unfilled: Counter[str]
-    """Their bodies have a value that the column lacks."""
+    """For each column, the number of rows in which it is null although the message body has a value for it."""
     undecided: Counter[str]
-    """Their null may be right: they have no body, are beyond the limits, or only Spark can compute the column."""
+    """For each column, the number of older rows with a null that may or may not hide a value.
+
+    Their message bodies were not checked, for one of three reasons. The body is not stored, the limit on parsing was
+    reached, or only Spark can compute the column.
+    """
 
 
 class _Nulls(NamedTuple):
-    """What a file shows of a column without its bodies."""
+    """Counts of the rows in one file that may lack a column's value, found without reading the bodies."""
 
     location: Location
     column: str
@@ -55,7 +69,7 @@ class _Nulls(NamedTuple):
 
 
 class _Parsed(NamedTuple):
-    """What the bodies of those candidates show."""
+    """The result of parsing the bodies of a file's rows that may lack a column's value."""
 
     bytes: int = 0
     unfilled: int = 0
@@ -65,7 +79,10 @@ class _Parsed(NamedTuple):
 def count_older_rows(
     destination: Destination, history: SchemaHistory, files: Sequence[TableFile], names: Collection[str]
 ) -> OlderRows:
-    """Examine the columns and members that have these lowercase names. Raises `ForebayError` or `OSError`."""
+    """Count the rows that may lack a value because they were archived before its column was added.
+
+    `names` has the lowercase names of the columns and struct fields to check. Raises `ForebayError` or `OSError`.
+    """
     searches = FileSearches(history, names)
     files = searches.concerned(files)
     nulls = list(scan(destination, files, partial(_count_nulls, searches)))
@@ -96,13 +113,17 @@ def _count_nulls(searches: "FileSearches", access: ArrowFiles, files: Sequence[T
 
 
 def _within_row_limit(nulls: Sequence[_Nulls]) -> dict[Location, set[str]]:
-    """Return the columns for which the bodies of each file are parsed."""
+    """Return, for each file, the columns whose nulls will be compared with the values in the message bodies.
+
+    That comparison finds missing values, but must parse the bodies, so it is limited. The files are taken in order.
+    Once a column has `MAX_PARSED_ROWS` rows to parse, it is not chosen for any later file.
+    """
     chosen: dict[Location, set[str]] = {}
     rows = Counter[str]()
-    for each in nulls:
-        if each.candidates and rows[each.column] < MAX_PARSED_ROWS:
-            chosen.setdefault(each.location, set()).add(each.column)
-            rows[each.column] += each.candidates
+    for found in nulls:
+        if found.candidates and rows[found.column] < MAX_PARSED_ROWS:
+            chosen.setdefault(found.location, set()).add(found.column)
+            rows[found.column] += found.candidates
     return chosen
 
 
@@ -126,7 +147,11 @@ def _parse_bodies(
 
 
 class FileSearches:
-    """The searches for the columns that have some lowercase names. A pickled copy creates them again."""
+    """Provides the `ColumnSearch` objects that find a file's rows that are older than a column.
+
+    One is created for each queue and each column in `names`, which must be in lowercase. They are cached, but the cache
+    is not pickled with this object.
+    """
 
     def __init__(self, history: SchemaHistory, names: Collection[str]) -> None:
         self._history = history
@@ -137,21 +162,21 @@ class FileSearches:
         return type(self), (self._history, self._names)
 
     def of(self, file: TableFile) -> list["ColumnSearch"]:
-        """Return the searches for the columns that are newer than a row of the file may be."""
-        return [each for each in self._of_queue(file.queue) if each.concerns(file)]
+        """Return a `ColumnSearch` for each column that may be newer than some of the file's rows."""
+        return [search for search in self._of_queue(file.queue) if search.concerns(file)]
 
     def concerned(self, files: Sequence[TableFile]) -> list[TableFile]:
-        """Return the files that have a search."""
+        """Return the data files that may contain rows archived before one of the searched columns was added."""
         return list(filter(self.of, files))
 
     def _create(self, queue: str) -> list["ColumnSearch"]:
-        columns = (each for each in self._history.current(queue).columns if not each.hidden)
-        named = (each for each in columns if each.name.lower() in self._names)
+        columns = (column for column in self._history.current(queue).columns if not column.hidden)
+        named = (column for column in columns if column.name.lower() in self._names)
         return [ColumnSearch(self._history, queue, column, self._names) for column in named]
 
 
 class ColumnSearch:
-    """The search for one column in the files of one queue."""
+    """Finds the rows of one queue that lack a column's value because they were archived before it was added."""
 
     def __init__(self, history: SchemaHistory, queue: str, column: Column, names: Collection[str]) -> None:
         self.name = column.name
@@ -159,7 +184,7 @@ class ColumnSearch:
         self._names = names
         *earlier, version = history.versions_until(column, queue)
         self._is_in_first_schema = not earlier
-        self._is_redefined = any(each.name == column.name for old in earlier for each in old.schema.columns)
+        self._is_redefined = any(other.name == column.name for old in earlier for other in old.schema.columns)
         created = datetime.fromisoformat(version.created) if version.created else datetime.now(UTC)
         self._defined = created + timedelta(seconds=1)  # the stored time is rounded down
         current = history.current(queue)
@@ -167,11 +192,14 @@ class ColumnSearch:
         self._rules = TableRows(self._typed, time_zone=current.time_zone, message=current.message)
 
     def concerns(self, file: TableFile) -> bool:
-        """Return whether a file can have rows from before the column."""
+        """Return whether a file can have rows that were archived before the column was added."""
         return file.times is None or file.times[0] < self._defined + CLOCK_MARGIN
 
     def candidates(self, file: pq.ParquetFile) -> Iterator[pa.RecordBatch]:
-        """Yield the rows that may lack a value, except the misfits of this column, which no backfill fills."""
+        """Yield the rows of a Parquet file in which the column may be null only because it was added later.
+
+        Rows whose message body does not fit the column's type are left out, because a backfill cannot fill them either.
+        """
         others = [] if self._column.expression else ["body"]
         schema = pa.schema([*self._typed, *map(TABLE_SCHEMA.field, ["body_error", *others])])
         for rows in _read(file, schema):
@@ -182,7 +210,7 @@ class ColumnSearch:
         return self._is_redefined or self._may_lack_any_value(file)
 
     def fill(self, rows: pa.RecordBatch) -> tuple[pa.Array, NDArray[np.bool_]]:
-        """Return the column as a backfill would leave it, and the rows that this may change."""
+        """Return the column's values after a simulated backfill, and a mask of the rows that it may change."""
         stored = rows[self.name]
         # A new definition can replace any value, and can read what was a misfit.
         is_candidate = self._is_candidate(rows) | self._is_redefined
@@ -198,7 +226,7 @@ class ColumnSearch:
         return values, _mask(parsed.is_valid())
 
     def count_unfilled(self, rows: pa.RecordBatch) -> int:
-        """Count the candidates to which a backfill would add a value."""
+        """Count the rows to which a backfill would add a value for this column."""
         if self._column.expression or not len(rows):
             return 0
         parsed = self._rules.read_column(rows["body"], self._column)
@@ -207,7 +235,11 @@ class ColumnSearch:
         return int(np.any(lacking, axis=0).sum())
 
     def is_undecided(self, rows: pa.RecordBatch) -> NDArray[np.bool_]:
-        """Find the candidates from before the column whose value cannot be derived here."""
+        """Return a mask of the rows whose value for this column after a backfill is unknown.
+
+        These rows were archived before the column was added, and have null in it. Either they have no stored body, or
+        only Spark can compute the column.
+        """
         tests = [self._is_candidate(rows), self._is_older(rows), self._has_null(rows)]
         if not self._column.expression:
             if self._is_in_first_schema:  # bodies are dropped only once there is a schema
@@ -218,7 +250,11 @@ class ColumnSearch:
         return np.asarray(np.all(tests, axis=0))
 
     def count_nulls(self, file: pq.ParquetFile) -> tuple[int, int]:
-        """Count the candidates, and the rows from before the column that may lack a value. This reads no body."""
+        """Count a file's rows that may lack this column's value, without reading their message bodies.
+
+        Return two counts. The first is of the rows that a backfill might fill. The second is of the rows that may lack
+        a value and were archived before the column was added.
+        """
         candidates = older = 0
         if self._may_lack_any_value(file):
             for rows in _read(file, typed_schema([self._column]).append(TABLE_SCHEMA.field("body_error"))):
@@ -245,7 +281,10 @@ class ColumnSearch:
         return np.asarray(np.any(nulls, axis=0))
 
     def _named_parts(self, values: pa.Array) -> list[pa.Array]:
-        """Return the members of a struct that the condition names, or else the whole values."""
+        """Return the nested fields of a struct column that the SQL condition mentions.
+
+        If it mentions none, or the column is not a struct, return the whole column.
+        """
         if not pa.types.is_struct(values.type):
             return [values]
         members = zip(values.type.names, values.flatten(), strict=True)
@@ -254,7 +293,7 @@ class ColumnSearch:
 
 
 def _read(file: pq.ParquetFile, columns: pa.Schema) -> Iterator[pa.RecordBatch]:
-    """Yield some columns and the time of receipt."""
+    """Yield the given columns of a Parquet file, plus the messages' receive times, in record batches."""
     schema = columns.append(TABLE_SCHEMA.field("timestamp"))
     return read_columns(file, schema)
 

@@ -1,4 +1,4 @@
-"""Deletes rows from the files that hold what a table's constraints did not admit."""
+"""Deletes rows from the files of rejected rows, which hold the rows that violated a table's constraints."""
 
 import logging
 from collections.abc import Iterator, Mapping
@@ -26,7 +26,10 @@ log = logging.getLogger(__name__)
 
 
 class RejectedRows:
-    """The rejected rows of all queues of a table. Methods raise `ForebayError` and `OSError`."""
+    """Applies deletions to the rows that were set aside because they violated a table's constraints.
+
+    Those rows are kept in separate files for each queue. Methods raise `ForebayError` and `OSError`.
+    """
 
     def __init__(self, storage: Storage, root: Location) -> None:
         self._storage = storage
@@ -34,7 +37,11 @@ class RejectedRows:
         self._followed = -1
 
     def follow(self, table: DeltaTable) -> None:
-        """Apply the DELETE statements that the table has committed since the last call, or that its log still has."""
+        """Repeat the table's DELETE statements on the rows that were set aside for violating its constraints.
+
+        Each call handles the statements committed since the previous call. The first call handles all that are still in
+        the Delta log.
+        """
         versions = range(self._followed + 1, table.version() + 1)
         for version, commit, modified in self._deletions(versions) if next(self._files(), None) else ():
             try:
@@ -47,12 +54,16 @@ class RejectedRows:
         self._followed = table.version()
 
     def delete(self, table: DeltaTable, deletion: Deletion) -> int:
-        """Rewrite the files that have matching rows, and return the number of those rows."""
+        """Delete the rows that a DELETE matches from the files of rejected rows, and return how many."""
         rules = cache(partial(TableOptions().rows, table))
         return sum(self._delete_from(file, queue, rules(queue), deletion) for queue, file in self._files())
 
     def _deletions(self, versions: range) -> Iterator[tuple[int, Mapping[str, Any], float]]:
-        """Read the log itself, because deltalake's history is counted back from an end that other writers move."""
+        """Yield the version, `commitInfo` and time of each DELETE commit in a range of table versions.
+
+        This reads the log files directly. deltalake's `history` counts backward from the latest version, which can
+        change at any time when other writers commit.
+        """
         for file in self._storage.files(self._root / LOG):
             if COMMIT_NAME.fullmatch(file.location.name) and (version := int(file.location.path.stem)) in versions:
                 for entry in read_entries(self._storage, file.location, b'"DELETE"'):
@@ -83,12 +94,12 @@ class RejectedRows:
 
 
 def _remaining(rows: pa.Table, queue: str, rules: TableRows, deletion: Deletion) -> pa.Array:
-    """Return whether each row stays."""
+    """Return a mask that is true for each row that the deletion keeps."""
     (batch,) = rows.combine_chunks().to_batches()
     partition = {"queue": pa.repeat(queue, len(batch)), "date": utc_dates(batch["timestamp"])}
     # No backfill reaches these files, so the columns that were added later are read from the bodies.
-    added = (each for each in rules.columns if not (each.name in batch.schema.names or each.expression or each.hidden))
-    filled = {each.name: rules.read_column(batch["body"], each) for each in added}
+    added = (col for col in rules.columns if not (col.name in batch.schema.names or col.expression or col.hidden))
+    filled = {column.name: rules.read_column(batch["body"], column) for column in added}
     complete = conform(with_columns(batch, partition | filled), rules.schema)
     if rules.event_time:
         complete = with_columns(complete, {"date": rules.dates(complete)})

@@ -1,4 +1,7 @@
-"""Selects rows in the files of a table, and removes them. Only the selection needs deltalake."""
+"""Finds the rows that match a SQL condition in a table's files, and copies the files without them.
+
+Finding the rows needs the deltalake package. Copying the files does not.
+"""
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -27,7 +30,7 @@ K = TypeVar("K")
 
 
 class StoredFile(NamedTuple):
-    """A file with its partition."""
+    """A data file of the table, with the queue and date of its partition."""
 
     location: Location
     queue: str | None
@@ -35,19 +38,19 @@ class StoredFile(NamedTuple):
 
     @classmethod
     def of(cls, file: TableFile) -> Self:
-        """Return a committed file."""
+        """Create an instance from a committed file of the table."""
         return cls(file.location, *file.partition)
 
     @property
     def directory_date(self) -> date:
-        """The date in the name of the directory for its copies."""
+        """The date in the name of the `date=` directory that receives the rewritten copy of this file."""
         return self.day or date.min
 
 
 def kept_rows(
     access: ArrowFiles, schema: pa.Schema, files: Sequence[StoredFile], conditions: Sequence[str]
 ) -> Iterator[tuple[StoredFile, pa.BooleanArray]]:
-    """Yield each file, with whether each of its rows matches none of the conditions.
+    """Yield each file with a mask that is true for the rows that match none of the conditions.
 
     Raises `ForebayError` or `OSError`.
     """
@@ -69,7 +72,7 @@ def kept_rows(
 def matching_files(
     schema: pa.Schema, condition: str, access: ArrowFiles, files: Sequence[TableFile]
 ) -> Iterator[tuple[StoredFile, pa.BooleanArray]]:
-    """Yield what `kept_rows` does, but only for the files in which a row matches."""
+    """Yield each file in which a row matches the condition, with a mask of the rows that do not match."""
     stored = list(map(StoredFile.of, files))
     return ((file, kept) for file, kept in kept_rows(access, schema, stored, [condition]) if kept.false_count)
 
@@ -77,7 +80,10 @@ def matching_files(
 def read_chunks(
     access: ArrowFiles, schema: pa.Schema, files: Sequence[StoredFile], conditions: Sequence[str]
 ) -> Iterator[list[tuple[StoredFile, pa.RecordBatch]]]:
-    """Yield the rows of files in portions to evaluate, with only the columns that the conditions name."""
+    """Yield the rows of the files in chunks, so that SQL conditions can be evaluated on each chunk.
+
+    Only `position` and the columns that the conditions mention are read.
+    """
     text = " ".join(conditions).lower()
     needed = pa.schema([field for field in schema if field.name == "position" or field.name.lower() in text])
     return in_chunks(read_files(access, needed, files))
@@ -86,7 +92,7 @@ def read_chunks(
 def read_files(
     access: ArrowFiles, schema: pa.Schema, files: Iterable[StoredFile]
 ) -> Iterator[tuple[StoredFile, pa.RecordBatch]]:
-    """Yield the rows of files in a schema."""
+    """Read Parquet data files, and yield (file, record batch) pairs with the columns of `schema`."""
     file_system = access.open()
     for file in files:
         with open_parquet(access, file_system, file.location) as parquet:
@@ -95,7 +101,7 @@ def read_files(
 
 
 def in_chunks(batches: Iterable[tuple[K, pa.RecordBatch]]) -> Iterator[list[tuple[K, pa.RecordBatch]]]:
-    """Combine the rows of small files, since each evaluation has a fixed cost."""
+    """Group record batches into chunks of about `ROW_GROUP_BYTES`, since each evaluation has a fixed cost."""
     chunk = []
     size = 0
     for file, rows in batches:
@@ -111,19 +117,23 @@ def in_chunks(batches: Iterable[tuple[K, pa.RecordBatch]]) -> Iterator[list[tupl
 
 @dataclass(frozen=True)
 class FilterTask:
-    """Copies some rows of a file."""
+    """A task that copies a file without the rows to delete."""
 
     file: StoredFile
     kept: pa.BooleanArray
-    """Whether to copy each row."""
+    """A mask over the rows of the input file: true for a row to keep, false for a row to delete."""
     schema: pa.Schema
-    """That of the table."""
+    """The schema of the table."""
     target: Target
     changes: Target | None = None
-    """Where the other rows go, if the table has a change data feed."""
+    """The directory to which the deleted rows are written, if the table has a Delta change data feed."""
 
     def __call__(self) -> tuple[list[WrittenFile], list[WrittenFile]]:
-        """Return the copy and the change data, each of at most one file. Raises `ArchiveError` or `OSError`."""
+        """Copy the data file without the deleted rows.
+
+        If the table has a change data feed, also write the deleted rows to a second file. Return two lists of at most
+        one file each: the copy, and the change data. Raises `ArchiveError` or `OSError`.
+        """
         if not self.kept.true_count and not self.changes:
             return [], []
         files, schema = self.target.files, file_schema(self.schema)

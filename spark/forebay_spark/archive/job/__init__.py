@@ -1,1 +1,1 @@
-"""Runs the archive job: its options, its rounds, the archiver of each queue, and its status."""
+"""Runs the archive job: its options, its passes over the queues, the archiver of each queue, and its status."""

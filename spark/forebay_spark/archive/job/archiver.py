@@ -1,8 +1,11 @@
-"""Moves one queue into an archive.
+"""Moves the messages of one queue into an archive.
 
-A batch is written, verified, and committed together with its positions. Only then is it removed from the queue. After
-a crash, the removal of the last committed batch is repeated, and whatever follows it is written again.
-Messages that are missing become a gap in the same commit. Stopping for them would only let more go missing.
+Each batch of messages is written and verified, and then committed together with its queue positions. Only then is it
+removed from the queue. After a crash, the job repeats the removal of the last committed batch, and writes the later
+messages again.
+
+If messages have disappeared from the queue before they were archived, the batch's commit records that loss. The job
+continues, because stopping would only allow more messages to disappear.
 """
 
 import logging
@@ -37,25 +40,28 @@ from forebay_spark.connector.task_sizes import rows_per_task
 log = logging.getLogger(__name__)
 
 TASKS_PER_BATCH = 4
-"""Minimum number of tasks for a full batch."""
+"""Minimum number of Spark tasks among which a maximum-size batch of messages is divided."""
 
 
 @dataclass(frozen=True)
 class ArchiveRun:
-    """What all queues of a run share."""
+    """The settings and objects that all queues share in one run of the archive job."""
 
     destination: Destination
     archive: Archive
     max_rows: int
     """Maximum rows per batch."""
     fail_on_loss: bool
-    """Whether to stop at a queue that was restored or created again."""
+    """Whether archiving a queue fails if that queue was restored, or was deleted and created again."""
     check_stores: bool = False
-    """Whether a Store must answer within seconds before one of its queues is opened."""
+    """Whether to test the connection to a Store, with a timeout of seconds, before archiving its queue."""
     include_replays: bool = False
     clear_gaps_until: datetime | None = None
     frontiers: Mapping[Source, FrontierWriter] = field(default_factory=dict)
-    """Empty in the format `parquet`, which has no streams."""
+    """For each queue, the writer of the file that tells streaming readers how far it is archived.
+
+    Empty in the format `parquet`, which has no streaming readers.
+    """
 
 
 @dataclass(frozen=True)
@@ -66,7 +72,11 @@ class _Session:
 
 
 class QueueArchiver:
-    """Archives one source. It stays open between calls; after an error, the next call starts from the stored state."""
+    """Moves the messages of one queue of one Store into the archive.
+
+    The connection to the Store stays open between calls. After an error, the next call resumes from the progress that
+    is stored in the archive.
+    """
 
     def __init__(
         self,
@@ -75,7 +85,11 @@ class QueueArchiver:
         count: Count,
         committing: Callable[[], AbstractContextManager[object]] = nullcontext,
     ) -> None:
-        """`committing` surrounds each commit, which may wait for the batches of other sources."""
+        """Create the archiver for one queue.
+
+        `committing` returns a context manager that is entered around each commit. A commit can block while it waits for
+        the batches of other queues.
+        """
         self._committing = committing
         self._known_gaps: tuple[Gap, ...] = ()
         self._run = run
@@ -87,9 +101,12 @@ class QueueArchiver:
         self._cleared = ClearedGaps(run.destination.storage, layout)
         self._has_rejected = self._has_skipped = False
         self._earlier_gaps: int | None = None
-        """The number of the last gap before this run."""
+        """The highest gap number that existed when this run started.
+
+        A gap is a numbered record of missing messages, so gaps with higher numbers are new.
+        """
         self.gaps: tuple[Gap, ...] = ()
-        """Those that are not cleared."""
+        """The queue's records of missing messages that the user has not cleared."""
         self.source = source
         self.misfits = MisfitShare()
         self.lag: int | None = None
@@ -97,11 +114,17 @@ class QueueArchiver:
 
     @property
     def new_gaps(self) -> tuple[Gap, ...]:
-        """Those of `gaps` that this run has found."""
+        """The losses of messages (gaps) that this run has discovered.
+
+        Gaps that the user has already dismissed are left out.
+        """
         return tuple(gap for gap in self.gaps if gap.number > (self._earlier_gaps or 0))
 
     def archive(self, stopping: Callable[[], bool], *, compact: bool) -> None:
-        """Move the messages that the queue holds now. Raises `ForebayError` or `OSError`."""
+        """Move the messages that the queue holds now into the archive.
+
+        With `compact`, also merge the queue's small files afterwards. Raises `ForebayError` or `OSError`.
+        """
         try:
             self._session = self._session or self._open()
             self._session.ledger.refresh()
@@ -114,7 +137,10 @@ class QueueArchiver:
             raise
 
     def close(self) -> None:
-        """Disconnect and unlock. The claim stays."""
+        """Disconnect from the Store and release the archive's lock.
+
+        The archive keeps its exclusive right to remove the queue's messages, so consumers still cannot take them.
+        """
         self._session = None
         self._resources.close()
 
@@ -183,7 +209,7 @@ class QueueArchiver:
                 gaps.append(_gap(batch, missing.lost, _lossy_ranges(previous, batch, positions, missing.lost)))
             try:
                 self._commit(
-                    session.ledger, batch, files, max((each.largest_body for each in results), default=0), gaps
+                    session.ledger, batch, files, max((result.largest_body for result in results), default=0), gaps
                 )
             except RulesChangedError:
                 self._update_gaps(session.ledger.progress)
@@ -270,7 +296,11 @@ def _gap(batch: QueueRanges, messages: int = 0, positions: Sequence[range] = (),
 def _lossy_ranges(
     previous: QueueRanges, batch: QueueRanges, positions: pb.GetPositionsResponse, lost: int
 ) -> list[range]:
-    """Return the positions between two batches and, if those do not account for the loss, the later one's too."""
+    """Return the ranges of queue positions that contain the lost messages.
+
+    The ranges lie between `previous` and `batch`. They also cover `batch` if more messages were lost than are missing
+    between the two.
+    """
     starts = [level.start for level in batch.levels]
     ends = starts if missing_between(previous, starts, positions).lost == lost else batch.ends
-    return [each for each in map(range, previous.ends, ends) if each]
+    return [span for span in map(range, previous.ends, ends) if span]

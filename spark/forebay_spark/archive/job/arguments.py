@@ -1,4 +1,4 @@
-"""Parses the options that describe bodies and rows."""
+"""Parses the archive job's options that define how message bodies become table columns."""
 
 from argparse import ArgumentTypeError, Namespace
 from zoneinfo import ZoneInfo
@@ -13,7 +13,7 @@ from forebay_spark.runtime.arguments import local_path
 
 
 def body_schema(options: Namespace) -> BodySchema:
-    """Return what the options say about bodies. Raises `OptionError`."""
+    """Return the schema of message bodies that the options specify. Raises `OptionError`."""
     if (options.descriptor_set is None) != (options.message is None):
         raise OptionError("--descriptor-set and --message belong together: specify both")
     try:
@@ -35,7 +35,11 @@ def _message_depth(options: Namespace) -> int:
 
 
 def descriptor_set(text: str) -> bytes:
-    """Return a file's contents, or the data after `INLINE_PREFIX`. Raises `ArgumentTypeError`."""
+    """Load the protobuf descriptor set that a command-line option specifies.
+
+    The option is a file path, or `base64:` followed by the data. Inline data is returned still encoded. Raises
+    `ArgumentTypeError`.
+    """
     if text.startswith(INLINE_PREFIX):
         return text.removeprefix(INLINE_PREFIX).encode(errors="replace")
     try:

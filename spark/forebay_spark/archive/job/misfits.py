@@ -1,4 +1,4 @@
-"""Tracks the share of misfits among a queue's latest rows."""
+"""Tracks what fraction of a queue's recently archived messages do not fit the table's schema."""
 
 from forebay.api.table_schema import misfit_percent
 
@@ -6,7 +6,10 @@ WINDOW_ROWS = 1000
 
 
 class MisfitShare:
-    """A moving average over about `WINDOW_ROWS` rows, or over the latest batch if that is larger."""
+    """Tracks the percentage of recently archived messages whose bodies do not fit the table's schema.
+
+    It covers about the last `WINDOW_ROWS` messages, or the whole latest batch if that is larger.
+    """
 
     def __init__(self) -> None:
         self._rows = 0
@@ -14,7 +17,7 @@ class MisfitShare:
         self.percent: int | None = None
 
     def add(self, rows: int, misfits: int) -> None:
-        """Count a committed batch."""
+        """Count a committed batch of `rows` messages, of which `misfits` do not fit the schema."""
         if rows:
             kept = min(self._rows, max(WINDOW_ROWS - rows, 0))
             self._misfits = self._misfits * kept / max(self._rows, 1) + misfits

@@ -25,7 +25,7 @@ from forebay_spark.errors import OptionError
 
 Destination = Address | Literal["-"]
 REQUEST_TIMEOUT = 5.0
-"""Seconds for which a client may stay silent."""
+"""Seconds after which the status server disconnects a silent client."""
 
 
 def destination(text: str) -> Destination:
@@ -44,7 +44,10 @@ def destination(text: str) -> Destination:
 
 @contextmanager
 def status_reporter(target: Destination | None) -> Iterator[StatusCallback]:
-    """Yield the callback that publishes each snapshot. Raises `OptionError` if the address cannot be bound."""
+    """Yield a callback that publishes the archive job's status, over HTTP or on standard output.
+
+    Raises `OptionError` if the HTTP address cannot be bound.
+    """
     if not isinstance(target, Address):
         yield _print_status if target else lambda _: None
         return
@@ -61,7 +64,7 @@ def status_reporter(target: Destination | None) -> Iterator[StatusCallback]:
 
 
 def to_progress(status: ArchiveStatus) -> ArchiveProgress:
-    """Convert a snapshot to the form that it has in a Compaction's status."""
+    """Convert the archive job's status to the form that it has in a Compaction resource's status."""
     queues = tuple(
         ArchiveQueueProgress(
             store=queue.store,

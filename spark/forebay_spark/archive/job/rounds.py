@@ -1,4 +1,7 @@
-"""Runs the archivers of a job once or at an interval, each on its own thread, so that none delays the others."""
+"""Archives all queues of a job, either once or repeatedly at an interval.
+
+Each queue has its own thread, so that a slow queue does not delay the others.
+"""
 
 import logging
 import math
@@ -18,17 +21,20 @@ from forebay_spark.archive.tasks import SparkStoppedError, has_stopped
 log = logging.getLogger(__name__)
 
 QUEUES_PER_STORE = 4
-"""Queues of one Store that are archived at the same time."""
+"""Maximum number of queues of one Store that are archived at the same time."""
 GATHERING_SECONDS = 5.0
-"""The longest time from the start of a round for which a batch waits to be committed together with the others."""
+"""Maximum seconds that a commit waits for the batches of other queues, so that they can share it.
+
+The time counts from the start of each pass over the queues.
+"""
 COMPACTION_SECONDS = 600.0
 STOP_SECONDS = 20.0
-"""Time for the batches in progress once the job is told to stop. Abandoning them is as safe as a crash."""
+"""Seconds that batches in progress get to finish when the job stops. Abandoning them is as safe as a crash."""
 POLL_SECONDS = 0.05
 
 
 class _Worker:
-    """A thread that makes one attempt at its work each time it is started."""
+    """A long-lived thread that runs one task, such as archiving a queue, once for each call of `start`."""
 
     def __init__(
         self, name: str, work: Callable[[], None], slot: AbstractContextManager[object], *, quiet: bool
@@ -73,7 +79,7 @@ class _Worker:
 
 @contextmanager
 def _released(slot: threading.Semaphore) -> Iterator[None]:
-    """Let another queue write its batch during a block."""
+    """Release a semaphore during the block, so that another queue can write its batch."""
     slot.release()
     try:
         yield
@@ -82,7 +88,10 @@ def _released(slot: threading.Semaphore) -> Iterator[None]:
 
 
 class Rounds:
-    """The progress of a job. Setting `stop` ends it after the batches in progress."""
+    """Runs the archivers of all queues in repeated passes.
+
+    Setting `stop` ends the job after the batches in progress.
+    """
 
     def __init__(
         self, run: ArchiveRun, sources: Sequence[Source], report: StatusCallback, stop: threading.Event
@@ -104,8 +113,8 @@ class Rounds:
         slots = self._slots
         once = interval is None
         self._workers = [
-            _Worker(str(each.source), partial(self._archive, each, once=once), slots[each.source.store], quiet=once)
-            for each in self._archivers
+            _Worker(str(one.source), partial(self._archive, one, once=once), slots[one.source.store], quiet=once)
+            for one in self._archivers
         ]
         maintain = partial(self._run.archive.maintain, self._count, self._stop.is_set)
         self._maintenance = _Worker("maintenance", maintain, nullcontext(), quiet=once)
@@ -136,7 +145,11 @@ class Rounds:
                 self._check_spark()
 
     def _start_round(self, seconds: float) -> None:
-        """Start the idle workers. Nobody waits for one that has failed, or is still busy with an earlier round."""
+        """Start a new pass over the queues by waking the idle worker threads, one per queue.
+
+        Their batches share one commit, which waits up to `seconds` for them. It does not wait for a worker whose last
+        attempt failed, or that is still busy with the previous pass.
+        """
         pairs = zip(self._archivers, self._workers, strict=True)
         healthy = [archiver.source for archiver, worker in pairs if not worker.busy and not worker.error]
         self._run.archive.begin_round(healthy, seconds)
@@ -144,7 +157,10 @@ class Rounds:
             worker.start()
 
     def _check_spark(self) -> None:
-        """Raise `SparkStoppedError` if retries are futile. A dead JVM gives the errors of any unreachable server."""
+        """Raise `SparkStoppedError` if a worker has failed and Spark has stopped.
+
+        The errors alone do not show this, since a dead JVM looks like any unreachable server.
+        """
         spark = self._run.destination.spark
         if spark and any(worker.error for worker in (*self._workers, self._maintenance)) and has_stopped(spark):
             raise SparkStoppedError("Spark has ended: look for the cause in its log, and start the job again")
@@ -161,7 +177,10 @@ class Rounds:
             archiver.close()
 
     def _wait(self, workers: Sequence[_Worker], deadline: float) -> None:
-        """Wait until the workers are idle, and report their progress meanwhile."""
+        """Wait until the worker threads are idle, the deadline passes or the job is stopped.
+
+        Publish the job's status whenever it changes meanwhile.
+        """
         while True:
             busy = any(worker.busy for worker in workers)
             for worker in (*self._workers, self._maintenance):
@@ -191,16 +210,16 @@ class Rounds:
     def _status(self) -> ArchiveStatus:
         queues = tuple(
             QueueStatus(
-                each.source.store,
-                each.source.queue,
-                each.lag,
-                each.last_commit,
+                archiver.source.store,
+                archiver.source.queue,
+                archiver.lag,
+                archiver.last_commit,
                 worker.error,
-                each.misfits.percent,
-                each.gaps,
-                each.new_gaps,
+                archiver.misfits.percent,
+                archiver.gaps,
+                archiver.new_gaps,
             )
-            for each, worker in zip(self._archivers, self._workers, strict=True)
+            for archiver, worker in zip(self._archivers, self._workers, strict=True)
         )
         gaps = sum(len(queue.gaps) for queue in queues)
         with self._lock:

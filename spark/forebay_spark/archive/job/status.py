@@ -1,4 +1,4 @@
-"""What an archive job reports about itself while it runs."""
+"""The status that an archive job reports while it runs."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
@@ -20,7 +20,10 @@ COUNTER_NAMES = (
     "rowsRejected",
     "replaysSkipped",
 )
-"""The names of the totals. `bodyErrors` counts the bodies that do not fit the schema."""
+"""The names of the counters in the archive job's status.
+
+`bodyErrors` counts the message bodies that do not fit the table's schema.
+"""
 
 
 @dataclass(frozen=True)
@@ -32,20 +35,26 @@ class QueueStatus:
     lag: int | None = None
     """Messages that were waiting to be archived when the Store last answered; None until it has."""
     last_commit: datetime | None = None
-    """When rows were last committed, also by an earlier run. It does not advance while the queue is empty."""
+    """When messages of this queue were last committed to the archive, by this run or an earlier one.
+
+    It does not advance while the queue is empty.
+    """
     error: str = ""
     """Why the latest attempt failed; empty if it succeeded."""
     misfit_percent: int | None = None
-    """The share of the latest rows that do not fit the schema; None while they are too few."""
+    """The percentage of recently archived messages whose bodies do not fit the table's schema.
+
+    It is None until enough messages were archived to give a meaningful figure.
+    """
     gaps: tuple[Gap, ...] = ()
-    """Those that are not cleared, also from earlier runs."""
+    """The queue's records of missing messages that the user has not cleared, including those from earlier runs."""
     new_gaps: tuple[Gap, ...] = ()
-    """Those of them that this run has found."""
+    """The queue's records of missing messages that this run has added, and that the user has not cleared."""
 
 
 @dataclass(frozen=True)
 class ArchiveStatus:
-    """A snapshot of the job."""
+    """The status of a running archive job at one moment: its totals, and the state of each queue."""
 
     totals: Mapping[str, int]
     """Counts since the job started, by the names in `COUNTER_NAMES`, and the number of uncleared `gaps`."""

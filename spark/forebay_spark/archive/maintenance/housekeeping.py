@@ -1,4 +1,4 @@
-"""Merges the small files of a Delta table, and deletes the files that have left it."""
+"""Maintains a Delta table: merges small data files, and vacuums files that the table no longer uses."""
 
 import math
 import time
@@ -29,7 +29,10 @@ ALWAYS_MERGED_BYTES = 256 << 10
 
 
 def plan_merges(files: Iterable[TableFile], target_bytes: int) -> Iterator[list[TableFile]]:
-    """Yield groups of small files that follow one another in one priority level of one source and date."""
+    """Yield groups of small data files that should each be merged into one file.
+
+    A group's files are consecutive, and have the same queue, Store, date and priority level.
+    """
     series: dict[object, dict[tuple[int, Location], TableFile]] = defaultdict(dict)
     for file in files:
         if not file.is_replaceable or file.rows == 0:
@@ -48,13 +51,20 @@ def plan_merges(files: Iterable[TableFile], target_bytes: int) -> Iterator[list[
 
 
 def _has_invalid_uri(file: TableFile) -> bool:
-    """Return whether a file of an earlier release, or of a Parquet archive, keeps delta-spark from reading a table."""
+    """Return whether a file's path in the Delta log has an unescaped colon in its queue directory.
+
+    delta-spark cannot read a table that has such a path. These paths come from earlier Forebay releases, or from
+    converting a Parquet archive.
+    """
     directory = file.logged_path.partition("/")[0]
     return file.is_replaceable and file.rows != 0 and directory.startswith(QUEUE_PREFIX) and ":" in directory
 
 
 class Maintenance:
-    """The housekeeping of some queues in a table. It is safe beside other writers."""
+    """Maintains a Delta table: merges and repairs the files of the given queues, and vacuums old files.
+
+    It is safe to run while other jobs write to the table.
+    """
 
     def __init__(self, destination: Destination, log: DeltaLog, queues: Collection[str]) -> None:
         self._destination = destination
@@ -66,7 +76,10 @@ class Maintenance:
         self._next_vacuum = -math.inf
 
     def run(self, count: Count, stopping: Callable[[], bool]) -> None:
-        """Repair, merge, and vacuum if that is due. After a failure, the rest is done before its error is raised."""
+        """Add missing file statistics, merge small files, and vacuum the table if a vacuum is due.
+
+        If one of these steps fails, the remaining steps still run, and the error is raised afterwards.
+        """
         failures: list[Exception] = []
         try:
             repair_statistics(self._destination, self._log, stopping)
@@ -97,8 +110,9 @@ class Maintenance:
             raise failures[0]
 
     def _with_string_views(self, files: set[TableFile]) -> Iterator[TableFile]:
-        """Yield the files that deltalake has rewritten in a layout in which its Arrow reader cannot filter strings.
+        """Yield the data files that have columns of Arrow's `string_view` type.
 
+        deltalake produces such files when it rewrites data, but its own Arrow reader cannot filter on those columns.
         See https://github.com/delta-io/delta-rs/issues/4579.
         """
         self._checked &= files
@@ -114,7 +128,10 @@ class Maintenance:
                     self._checked.add(file)
 
     def _merge(self, groups: Sequence[list[TableFile]], schema: pa.Schema) -> int:
-        """Merge each group in a task of its own, and return the number of files that were replaced."""
+        """Merge each group of files into one file in a separate task, and commit the results.
+
+        Return the number of files that were replaced.
+        """
         destination = self._destination
         replacement = Replacement(self._root, data_change=False)
         tasks = [

@@ -1,15 +1,21 @@
-"""Deletes the expired versions from a Delta table's log. Their statistics and conditions quote deleted values.
+"""Deletes expired versions from a Delta table's log.
 
-- The last expired commit made the state that the table had when the retention began. That state and all later ones
-  must stay readable, so the log is cut at a checkpoint that none of them precedes.
-- The deadline for erased values comes first. If that cut would keep an erasure for more than one vacuum beyond the
-  retention, the oldest state is given up. For the same reason, the retention is not extended to midnight.
-- A checkpoint in several parts may be incomplete, so the log is not cut there. Each vacuum writes a whole one.
-- After `DROP FEATURE`, protected checkpoints hide the versions that needed the feature. The log is cut only beyond all
-  of them, and commits are deleted before checkpoints. deltalake's own cleanup does neither.
-- A later checkpoint may share a sidecar file with an earlier one, and a checkpoint in progress has not named its own.
-  So a sidecar that no remaining checkpoint names is deleted with its own checkpoint, or else once it was a day old at
-  midnight UTC.
+This is part of erasing data, because old commits contain deleted values in their file statistics and DELETE conditions.
+The log is always deleted up to a checkpoint, which is chosen as follows:
+
+- Every state that the table had during the retention period should stay readable. The oldest such state was made by the
+  last expired commit, so the checkpoint is at or before that commit.
+- Erasing values on time takes priority. If that checkpoint would keep deleted values for more than one vacuum interval
+  beyond the retention period, the oldest state is deleted too. For the same reason, the retention period is not rounded
+  to midnight.
+- Multi-part checkpoints are not used, because they may be incomplete. Each vacuum writes a single-file checkpoint.
+- After `DROP FEATURE`, Delta protects the checkpoints that let readers skip the versions which needed that feature. The
+  log is deleted only once all of those checkpoints can go, and commits are deleted before checkpoints. deltalake's own
+  cleanup follows neither rule.
+
+A checkpoint's sidecar file is deleted only if no remaining checkpoint refers to it, since checkpoints can share
+sidecars. It is then deleted together with its expired checkpoint. A sidecar without any checkpoint may belong to one
+that is still being written, so it is deleted only if it was at least a day old at the last midnight UTC.
 """
 
 import json
@@ -29,7 +35,7 @@ from forebay_spark.runtime.locations import Location
 from forebay_spark.storage import FileInfo, Storage
 
 VACUUM_SECONDS = 3600.0
-"""The time between two vacuums of a continuous job."""
+"""Seconds between two vacuums of the Delta table while the archive job runs continuously."""
 _DAY = timedelta(days=1).total_seconds()
 _VERSIONED = re.compile(r"\d{20}\.(json|crc|checkpoint\..+|\d{20}\.compacted\.json)")
 _STAGED = re.compile(r"\d{20}\.[0-9a-f-]{36}\.json")
@@ -37,7 +43,7 @@ _WHOLE_CHECKPOINT = re.compile(r"\d{20}\.checkpoint\.(parquet|[0-9a-f-]{36}\.(js
 
 
 def clean_log(storage: Storage, root: Location, table: DeltaTable, stopping: Callable[[], bool]) -> None:
-    """Delete what the table's properties allow. Raises `OSError`."""
+    """Delete the expired versions of the log, as far as the table's properties allow. Raises `OSError`."""
     if not cleans_log(table):
         return
     listed = storage.files(root / LOG)
@@ -69,7 +75,11 @@ def _first_kept_version(storage: Storage, files: Sequence[FileInfo], limit: floa
 
 
 def _exposes_erased_values(storage: Storage, commit: Location, first: int) -> bool:
-    """Return whether a log that begins at a version has a commit's condition, or statistics of its removed rows."""
+    """Return whether a commit file in the Delta log still reveals values of deleted rows.
+
+    Such values can appear in the commit's SQL condition, or in the min/max statistics of the files that it removed.
+    `first` is the oldest version that the log would keep.
+    """
     for entry in read_entries(storage, commit, b"{"):
         parameters = (entry.get("commitInfo") or {}).get("operationParameters") or {}
         removal = entry.get("remove") or {}
@@ -89,7 +99,10 @@ def _is_expired(log: Location, file: Location, first: int) -> bool:
 
 
 def _old_sidecars(storage: Storage, sidecars: Sequence[FileInfo], expired: Sequence[Location]) -> list[Location]:
-    """Return the sidecars that cannot belong to a checkpoint in progress."""
+    """Filter out the Delta checkpoint sidecar files that an unfinished checkpoint may still need.
+
+    Return the rest: files from before yesterday, and newer ones that belong to an expired checkpoint.
+    """
     yesterday = (time.time() // _DAY - 1) * _DAY
     recent = [file.location for file in sidecars if file.modified >= yesterday]
     doubtful = set(_unused_sidecars(storage, recent, list(filter(_is_whole, expired))))

@@ -1,4 +1,7 @@
-"""Completes the statistics of files from an earlier release, from another engine, or from before a column was added."""
+"""Adds missing minimum and maximum statistics of data files to the Delta log.
+
+A file can lack them if an earlier release or another Delta writer wrote it, or if a column was added later.
+"""
 
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
@@ -23,7 +26,12 @@ FILES_PER_COMMIT = 2000
 
 
 def repair_statistics(destination: Destination, log: DeltaLog, stopping: Callable[[], bool]) -> None:
-    """Log such files again, and then let readers use all bounds. Raises `ForebayError` or `OSError`."""
+    """Add missing minimum and maximum statistics of data files to the Delta log.
+
+    Then list the columns that have them in the table property `delta.dataSkippingStatsColumns`.
+
+    Raises `ForebayError` or `OSError`.
+    """
     root = destination.root
     with log.latest() as table:
         schema = table_schema(table)
@@ -60,7 +68,10 @@ def _describe(access: ArrowFiles, file_system: Any, schema: pa.Schema, file: Tab
 
 
 def _measure(parquet: pq.ParquetFile, columns: pa.Schema) -> pq.FileMetaData:
-    """Return the footer that Arrow would write for some columns. Spark, for one, omits the bounds of timestamps."""
+    """Read `columns` from a Parquet file, and return a new footer with the statistics that Arrow computes for them.
+
+    The file's own footer may lack minimum and maximum values, as Spark's does for timestamps.
+    """
     footers: list[pq.FileMetaData] = []
     names = {name.lower() for name in columns.names}
     stored = [name for name in parquet.schema_arrow.names if name.lower() in names]

@@ -1,10 +1,12 @@
-"""Deletes the files and versions that have left a Delta table, whichever engine wrote them.
+"""Vacuums a Delta table: deletes its obsolete data files and log versions, whoever wrote them.
 
-- A replaced file is deleted after the retention, when no retained version has it.
-- An uncommitted file is deleted at the same age. The vacuum commits a version between choosing and deleting the files,
-  which makes every writer prepare its commit again, and no writer commits files that are older than half the retention.
-- A file that was never the table's is left alone.
-- Old versions go last, because they name the files to delete, and the conditions to apply to the rejected rows.
+- A file that a commit has removed is deleted after the retention period, when no retained version uses it.
+- A file that was never committed is deleted once it is older than the retention period. No writer can commit it
+  meanwhile, for two reasons. The vacuum makes a commit between choosing and deleting the files, which forces every
+  writer to prepare its commit again. Writers then refuse to commit files that are older than half the retention period.
+- Unrelated files in the table's directory are not touched.
+- Old log versions are deleted last, because the other steps need them. They list the files to delete, and they hold the
+  DELETE conditions that must also be applied to the rows that constraints have rejected.
 """
 
 import math
@@ -35,11 +37,17 @@ from forebay_spark.archive.table import (
 from forebay_spark.runtime.locations import Location
 
 _TABLE_FILE = re.compile(rf"{QUEUE_PREFIX}[^/]+/{DATE_PREFIX}[^/]+/part-[^/]+\.parquet|_change_data/.+\.parquet")
-"""Matches the files that are the table's even if the log does not name them, such as those of a failed commit."""
+"""Matches the paths of the Delta table's data files and change data files.
+
+A vacuum uses it to recognize files that the log does not mention, such as those of a failed commit.
+"""
 
 
 class Vacuum:
-    """Cleans a whole table, including the queues that no job archives any more. It is safe beside other writers."""
+    """Deletes the expired files and versions of a whole table, including queues that are no longer archived.
+
+    It is safe while other writers are running.
+    """
 
     def __init__(self, destination: Destination, log: DeltaLog) -> None:
         self._destination = destination
@@ -50,7 +58,10 @@ class Vacuum:
         self._removals: dict[Location, set[Location]] = {}
 
     def run(self, count: Count, stopping: Callable[[], bool]) -> None:
-        """Delete what is older than the retention. Raises `ForebayError` or `OSError`."""
+        """Delete the unused data files and the log versions that are older than the table's retention period.
+
+        Raises `ForebayError` or `OSError`.
+        """
         self._log.set_properties(respelled_retention)
         table = open_table(self._root, self._destination.spark)  # listing takes long, and must not delay commits
         kept = retention(table)
@@ -61,7 +72,7 @@ class Vacuum:
         def prepare(latest: DeltaTable) -> Change | None:
             files.difference_update(file.location for file in table_files(latest, self._root))
             # The latest version never expires, and that of a DELETE quotes its condition.
-            has_condition = any("predicate" in each.get("operationParameters", {}) for each in latest.history(1))
+            has_condition = any("predicate" in info.get("operationParameters", {}) for info in latest.history(1))
             return Change() if files or has_condition else None
 
         self._log.commit(prepare)
@@ -78,18 +89,25 @@ class Vacuum:
         clean_log(self._storage, self._root, table, stopping)
 
     def _renew_positions(self, checkpoint: Location) -> None:
-        """Commit the positions of earlier releases again, since an idle queue has no batch that would."""
+        """Commit the queues' Delta transactions from earlier releases again, in a form that cannot expire.
+
+        These transactions record how far each queue is archived. Archiving a new batch would also renew a queue's
+        transaction, but an idle queue has no new batches.
+        """
         names = expiring_applications(self._destination.arrow_files(), checkpoint)
 
         def prepare(table: DeltaTable) -> Change:
             numbers = {name: table.transaction_version(name) for name in names}
-            return Change((), [lasting_transaction(name, each) for name, each in numbers.items() if each is not None])
+            return Change((), [lasting_transaction(name, n) for name, n in numbers.items() if n is not None])
 
         if names:
             self._log.commit(prepare)
 
     def _expired_files(self, table: DeltaTable, kept: timedelta) -> set[Location]:
-        """Return the files that no retained version has. Those that were never the table's are left alone."""
+        """Return the files that a vacuum may delete, because no table version within `kept` uses them.
+
+        Data files that were never committed are included. Unrelated files in the table's directory are not.
+        """
 
         def unused(*, full: bool) -> list[str]:
             hours = math.ceil(kept / timedelta(hours=1))
@@ -103,7 +121,10 @@ class Vacuum:
         return {file for file in inside if self._storage.exists(file) and not self._storage.is_directory(file)}
 
     def _is_old_part(self, file: Location) -> bool:
-        """Return whether an earlier release, which does not know tables, has written a Parquet archive here."""
+        """Return whether a file belongs to a plain Parquet archive that shares the Delta table's directory.
+
+        An old Forebay release without Delta support can have written such an archive.
+        """
         if not PART_NAME.fullmatch(file.name):
             return False
         layout = QueueLayout(self._root, file.parent.parent.name.removeprefix(QUEUE_PREFIX))
@@ -111,7 +132,11 @@ class Vacuum:
         return progress is not None and not progress.converted
 
     def _removed_earlier(self, kept: timedelta) -> set[Location]:
-        """Return the files that expired versions have removed. A checkpoint forgets them, vacuumed or not."""
+        """Return the data files that commits older than the duration `kept` have removed from the table.
+
+        This reads the old commits themselves, because checkpoints stop listing such files even if they were never
+        deleted.
+        """
         commits = [file for file in self._older_files(self._root / LOG, kept) if COMMIT_NAME.fullmatch(file.name)]
         known = self._removals
         self._removals = {file: known[file] if file in known else self._removed_by(file) for file in commits}

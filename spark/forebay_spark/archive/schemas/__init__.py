@@ -1,1 +1,1 @@
-"""The typed columns of a Delta table: their versions, their changes, and how rows get their values."""
+"""The columns that a Delta table parses from message bodies: their versions, changes and values."""

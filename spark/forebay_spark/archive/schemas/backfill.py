@@ -1,9 +1,13 @@
-"""Fills the typed columns of a table's earlier rows from their bodies, while other jobs write to it.
+"""Backfills a Delta table: fills columns of already archived rows by parsing their message bodies.
 
-- If a selected column is computed from other columns, those are filled only where they are null.
-- In a row without a body, a computed column is filled only if none of its inputs is null.
-- Without `--allow-nulls`, the default of a protobuf field, such as 0, counts as a missing value. It does not replace a
-  stored value, or change a value that was computed from an earlier field.
+Other jobs may write to the table meanwhile. These rules apply:
+
+- A column to backfill may be computed from other columns. Those input columns are then filled too, but only where they
+  are null.
+- If a row has no stored body, a computed column is filled only if none of its inputs is null.
+- Protobuf returns a default, such as 0, for a field that a body lacks. Without `--allow-nulls`, such a default counts
+  as a missing value. It does not replace a stored value, and does not change a value that was computed from a field of
+  an earlier schema.
 """
 
 from collections import Counter
@@ -27,13 +31,16 @@ if TYPE_CHECKING:
     from forebay_spark.runtime.locations import Location
 
 TASKS_PER_CORE = 8
-"""The tasks whose results are committed together."""
+"""Number of files per executor core that a backfill rewrites before it commits the results."""
 MAX_PASSES = 10
 COUNTER_NAMES = ("rows", "bodyErrors", "rowsWithoutBody", "rowsWithKeptValues", "filesRewritten", "filesUnchanged")
 
 
 class Backfill:
-    """One run. If a merge or a DELETE takes a file away, a further pass finds its rows in the same partition."""
+    """One run of a backfill, which fills columns of already archived rows from their message bodies.
+
+    If a file merge or a DELETE replaces a file during the run, a further pass processes that file's partition.
+    """
 
     def __init__(self, destination: Destination, log: DeltaLog, rules: TableRows) -> None:
         self._destination = destination
@@ -43,7 +50,10 @@ class Backfill:
         self._totals = Counter(dict.fromkeys(COUNTER_NAMES, 0))
 
     def run(self, selects: Callable[[TableFile], bool]) -> JobResult:
-        """Rewrite the selected files. One that fails does not stop the others. Raises `ForebayError` or `OSError`."""
+        """Backfill the table's files for which `selects` returns True.
+
+        A file that fails does not stop the others. Raises `ForebayError` or `OSError`.
+        """
         files = list(filter(selects, self._pending()))
         odd = [file for file in files if not file.is_replaceable]
         failures = [f"{file.location}: its queue or date is null: set both with UPDATE" for file in odd]
@@ -59,7 +69,10 @@ class Backfill:
         return JobResult(self._totals, [*failures, "other writers keep replacing the same files: run the job again"])
 
     def _pending(self) -> list[TableFile]:
-        """List the files that remain, and adopt the columns that they can have."""
+        """Return the data files that the backfill has not processed yet.
+
+        This also reloads the table's schema and constraints, which may have changed.
+        """
         with self._log.latest() as table:
             self._rules = replace(self._rules, schema=table_schema(table), constraints=constraints(table))
             return [file for file in table_files(table, self._destination.root) if file.location not in self._done]

@@ -1,4 +1,4 @@
-"""The task that derives the typed columns of one file again."""
+"""The Spark task of a backfill, which recomputes one data file's columns from the stored message bodies."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator
@@ -17,7 +17,7 @@ from forebay_spark.runtime.locations import Location
 
 
 class Rewritten(NamedTuple):
-    """The result of a `BackfillTask`."""
+    """The result of backfilling one data file: the new files, row counts, and whether anything changed."""
 
     files: list[WrittenFile]
     figures: Counter[str]
@@ -26,7 +26,10 @@ class Rewritten(NamedTuple):
 
 @dataclass(frozen=True)
 class BackfillTask(RowTask[Rewritten]):
-    """Copies a file with new values. Rows go to another date if their event time says so."""
+    """Rewrites one data file, and recomputes the columns that are derived from the message bodies.
+
+    If the table is partitioned by an event time column, a row may move to another date partition.
+    """
 
     location: Location
     queue: str
@@ -35,14 +38,20 @@ class BackfillTask(RowTask[Rewritten]):
     target: Target
 
     def read(self) -> Iterator[pa.RecordBatch]:
-        """Yield the file's rows, with their bodies parsed again. Raises `ArchiveError` or `OSError`."""
+        """Yield the data file's rows, with their columns parsed again from the message bodies.
+
+        Raises `ArchiveError` or `OSError`.
+        """
         with open_parquet(self.target.files, self.target.files.open(), self.location) as file:
             for rows in read_batches(file):
                 partition = {"queue": pa.repeat(self.queue, len(rows)), "date": pa.repeat(self.date, len(rows))}
                 yield from self.rules.parse(conform(with_columns(rows, partition), self.rules.schema))
 
     def write(self, batches: Iterable[pa.RecordBatch]) -> Rewritten:
-        """Write the rows, and compare them with the original. Raises `ArchiveError` or `OSError`."""
+        """Write a file's backfilled rows to new files, and report whether they differ from the original.
+
+        Raises `ArchiveError` or `OSError`.
+        """
         figures: Counter[str] = Counter()
         schema = file_schema(self.rules.schema)
         with FileWriter(self.target) as writer:

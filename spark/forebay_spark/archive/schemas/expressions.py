@@ -1,4 +1,4 @@
-"""Evaluates a table's computed columns and constraints as DataFrames, between the two halves of its tasks."""
+"""Evaluates a table's computed columns and constraints in Spark SQL, between a task's read and write steps."""
 
 import math
 import operator
@@ -39,14 +39,17 @@ SETTINGS = {
     "spark.sql.codegen.wholeStage": "false",
 }
 CACHED_EVALUATORS = 8
-"""The queues of one job can have different schemas."""
+"""Number of SQL evaluators to cache. Several are needed because one job's queues can have different schemas."""
 _RESULT = "#result"
 _CURRENT_TIME = re.compile(r"\b(current_date|current_timestamp|localtimestamp|now)\(")
 _BODY = "#body"
 
 
 class RowEvaluator:
-    """Applies one set of rules. The constructor checks their SQL, and raises `OptionError`."""
+    """Uses Spark SQL to compute a table's expression columns and to check its constraints on rows.
+
+    The constructor raises `OptionError` for invalid SQL.
+    """
 
     def __init__(self, spark: SparkSession | None, rules: TableRows) -> None:
         if spark is None:
@@ -95,7 +98,10 @@ class RowEvaluator:
                 self._violations[name] = ~self._attempt(holds).eqNullSafe(True)  # as in Delta, null violates it
 
     def _attempt(self, value: Column) -> Column:
-        """Return null where an expression fails. Spark builds its `try_` functions on this, but has no general one."""
+        """Wrap an expression in `TryEval`, so that it yields null where it fails.
+
+        Spark has no public function for that.
+        """
         jvm: Any = self._spark._jvm
         package = jvm.org.apache.spark.sql
         expression = self._spark._jsparkSession.expression(value._jc)
@@ -111,7 +117,7 @@ class RowEvaluator:
             stored = sql.col(column.name)
             # Without the body, a null input may be a field that was never read, so the row keeps what it has.
             used = names_in(column.expression)
-            inputs = [each.name for each in rules.columns if each.name.lower() in used and each is not column]
+            inputs = [col.name for col in rules.columns if col.name.lower() in used and col is not column]
             present = (sql.col(name).isNotNull() for name in inputs)
             is_known = has_body | reduce(operator.and_, present, sql.lit("body" not in used))
             changes = {"body_error": _with_error(is_known & ~fits, f"column {column.name}: its expression failed")}
@@ -135,7 +141,11 @@ class RowEvaluator:
         return rows.drop(_RESULT)
 
     def _enforce(self, rows: DataFrame) -> DataFrame:
-        """Clear the typed columns of each violated constraint, and mark the rows that violate one even so."""
+        """Check the rows against the table's constraints, and add the flag column `REJECTED`.
+
+        If a row violates a constraint, the body-derived columns that this constraint uses are set to null, or to their
+        earlier values in a backfill. The flag is set if the row still violates a constraint after that.
+        """
         if not self._violations:
             return rows.withColumn(REJECTED, sql.lit(False))
         rules = self._rules
@@ -145,7 +155,7 @@ class RowEvaluator:
         rows = rows.withColumn(_BODY, sql.col("body")).withColumn("body", stored_body)
         for name, violation in self._violations.items():
             used = names_in(rules.constraints[name])
-            cleared = [each.name for each in rules.columns if each.name.lower() in used]
+            cleared = [col.name for col in rules.columns if col.name.lower() in used]
             cleared = [column for column in cleared if column not in rules.preserved]
             stored = {column: sql.col(STORED_PREFIX + column) for column in rules.restorable}
             stays = ~violated | body.isNull()
@@ -159,14 +169,17 @@ class RowEvaluator:
 
 
 class EvaluatorCache:
-    """Keeps the evaluators of the latest rules, because checking them takes many calls to the JVM."""
+    """Caches the SQL evaluators of recently used table schemas, because checking one takes many calls to the JVM."""
 
     def __init__(self) -> None:
         self._latest: tuple[tuple[TableRows, RowEvaluator], ...] = ()
 
     def get(self, spark: SparkSession | None, rules: TableRows) -> RowEvaluator:
-        """Return the evaluator of some rules, on any thread. Raises `OptionError`."""
-        evaluator = next((each for known, each in self._latest if known == rules), None)
+        """Return a cached or new evaluator for a table's computed columns and constraints.
+
+        This is thread-safe. Raises `OptionError`.
+        """
+        evaluator = next((cached for known, cached in self._latest if known == rules), None)
         if evaluator is None:
             evaluator = RowEvaluator(spark, rules)
             self._latest = ((rules, evaluator), *self._latest)[:CACHED_EVALUATORS]
@@ -196,7 +209,10 @@ def _with_error(failed: Column, problem: str) -> Column:
 
 
 def _cast(source: Column, source_type: DataType, kind: ColumnType) -> Column:
-    """Convert a result to its column's type, and fail where `CAST` would silently give another number."""
+    """Cast the result of a SQL expression to the type of its table column.
+
+    Where a plain `CAST` would silently change a number, as from 1.5 to 1, the query fails instead.
+    """
     value = source.cast(str(kind))
     is_float = kind.name in ("FLOAT", "DOUBLE")
     if isinstance(source_type, IntegralType) and is_float:
@@ -211,14 +227,20 @@ def _cast(source: Column, source_type: DataType, kind: ColumnType) -> Column:
 
 
 def _is_lost(old: Column, new: Column, kind: ColumnType) -> Column:
-    """Return whether a value, or a field of a struct, would become null."""
+    """Return a Spark condition that is true where `old` has a value but `new` is null.
+
+    For a struct, each of its fields is checked too.
+    """
     members = kind.members if kind.name == "STRUCT" else ()
     inner = (_is_lost(old[member.name], new[member.name], member.type) for member in members)
     return reduce(operator.or_, inner, old.isNotNull() & new.isNull())
 
 
 def _is_readable(value: Column, kind: ColumnType) -> Column:
-    """Refuse what Spark can compute and other readers cannot load: invalid UTF-8, and years beyond four digits."""
+    """Return a condition that is false for values that other readers cannot load.
+
+    These are invalid UTF-8, and years outside 1 to 9999.
+    """
     readable = sql.lit(True)
     if kind.name == "STRING":
         readable = sql.is_valid_utf8(value)
@@ -236,14 +258,18 @@ def _is_readable(value: Column, kind: ColumnType) -> Column:
 
 
 def _with_backquotes(condition: str, names: Sequence[str]) -> str:
-    """Convert the standard quotes that deltalake puts around a column's name. Spark would read a string."""
+    """Replace the double quotes that deltalake puts around column names with backquotes. Spark would read a string."""
     return re.sub(
         r"""'[^']*'|"([^"]*)\"""", lambda found: quoted(found[1]) if found[1] in names else found[0], condition
     )
 
 
 def _check_per_row(rows: DataFrame, value: Column) -> str:
-    """Return a resolved expression. Raises Spark's error, or `ValueError` unless it depends on one row alone."""
+    """Check that a SQL expression depends only on the current row, and return its analyzed form as text.
+
+    Raises `ValueError` if it uses aggregates, windows, subqueries or random values. An invalid expression raises
+    Spark's own error.
+    """
     execution = rows.select(value.alias(_RESULT))._jdf.queryExecution()
     plan = execution.analyzed()
     is_projection = plan.nodeName() == "Project" and plan.child().equals(rows._jdf.queryExecution().analyzed())

@@ -1,6 +1,7 @@
-"""The versions of a table's schema, which its properties hold.
+"""Keeps the history of a Delta table's schema for message bodies in the table's properties.
 
-A version is complete, and names the queues that it applies to, so jobs with different schemas can share a table.
+Each version holds a whole schema, and lists the queues that it applies to. Jobs with different schemas can therefore
+write to the same table.
 """
 
 import base64
@@ -31,34 +32,40 @@ _DESCRIPTORS_PROPERTY = "forebay.descriptorSet"
 
 @dataclass(frozen=True)
 class BodySchema:
-    """How bodies become columns. In the options of a run, what is empty keeps the table's value."""
+    """Defines how message bodies are parsed into table columns.
+
+    When it comes from a job's options, an empty field means that the table's current value is kept.
+    """
 
     columns: tuple[Column, ...] = ()
     time_zone: str = ""
     message: MessageType | None = None
     """The type of protobuf bodies. None for JSON."""
     message_depth: int = MAX_MESSAGE_DEPTH
-    """In the options of a run, the depth of a queue's first columns. The table does not store it."""
+    """Maximum depth to which nested protobuf messages are flattened when a queue first gets its columns.
+
+    The value comes from the job's options, and is not stored in the table.
+    """
 
 
 class Version(NamedTuple):
-    """One state of the schema."""
+    """One version of a table's schema, with the queues that it applies to."""
 
     schema: BodySchema
     queues: frozenset[str] = frozenset()
     created: str = ""
-    """Empty for the schema that a release without versions has left."""
+    """When the version was created, in ISO 8601. Empty for a schema from a release that stored no versions."""
 
 
 @dataclass(frozen=True)
 class SchemaHistory:
-    """All versions, the oldest first. They are numbered from 1."""
+    """All versions of a table's schema, oldest first. They are numbered from 1."""
 
     versions: tuple[Version, ...] = ()
 
     @classmethod
     def from_properties(cls, properties: Mapping[str, str]) -> Self:
-        """Read the history of a table. Raises `OptionError`."""
+        """Read the versions of a table's message body schema from its Delta table properties. Raises `OptionError`."""
         names = list(takewhile(properties.__contains__, (f"{SCHEMA_PROPERTY}.{number}" for number in count(1))))
         if not names and properties.get(SCHEMA_PROPERTY):
             fields = {"columns": properties[SCHEMA_PROPERTY], "timeZone": properties.get(TIME_ZONE_PROPERTY, "")}
@@ -66,7 +73,10 @@ class SchemaHistory:
         return cls(tuple(_decode(name, properties[name], properties) for name in names))
 
     def properties(self) -> dict[str, str]:
-        """Return the table's properties for this history. Earlier releases find the latest version where it was."""
+        """Return the table properties that store this history.
+
+        The latest schema is also stored where earlier releases read it.
+        """
         latest = self.current("")
         properties = {SCHEMA_PROPERTY: format_schema(latest.columns), TIME_ZONE_PROPERTY: latest.time_zone}
         for number, (schema, queues, created) in enumerate(self.versions, 1):
@@ -80,7 +90,10 @@ class SchemaHistory:
         return properties
 
     def number(self, queue: str) -> int:
-        """Return the version that applies to a queue: the latest of all if none names it, and 0 if there is none."""
+        """Return the number of the schema version that applies to a queue, counting from 1.
+
+        If no version lists the queue, this is the latest version. If the table has no versions, it is 0.
+        """
         return max((index + 1 for index in self._indexes(queue)), default=len(self.versions))
 
     def current(self, queue: str) -> BodySchema:
@@ -88,14 +101,18 @@ class SchemaHistory:
         return self.versions[self.number(queue) - 1].schema if self.versions else BodySchema()
 
     def versions_until(self, column: Column, queue: str) -> list[Version]:
-        """Return a queue's versions up to the one since which a current column has had its definition."""
+        """Return a queue's schema versions up to the one that introduced a column's current definition."""
         versions = [self.versions[index] for index in self._indexes(queue)] or list(self.versions)
         while len(versions) > 1 and column in versions[-2].schema.columns:
             versions.pop()
         return versions
 
     def replaced(self, given: BodySchema, queue: str) -> list[str]:
-        """Describe the parts of a run's options that a later version has replaced for a queue."""
+        """Return a description of each outdated definition in the schema `given`.
+
+        A definition, such as a column or the time zone, is outdated if the queue once used it but a later schema
+        version has replaced it.
+        """
         own = [_parts(self.versions[index].schema) for index in self._indexes(queue)]
         current = _parts(self.current(queue))
         stale = (
@@ -104,7 +121,10 @@ class SchemaHistory:
         return list(dict.fromkeys(stale))
 
     def replaced_inputs(self, queue: str) -> dict[str, frozenset[str]]:
-        """Return, by computed column, the protobuf fields that an earlier version may not have derived it from."""
+        """Return, for each computed column, the protobuf fields that became its inputs after it was added.
+
+        Messages that were archived under an earlier schema version may lack these fields.
+        """
         current = self.current(queue)
         found: dict[str, set[str]] = defaultdict(set)
         for former in (self.versions[index].schema for index in self._indexes(queue)) if current.message else ():
@@ -112,23 +132,26 @@ class SchemaHistory:
             for column in current.columns:
                 if column.name not in earlier:
                     continue
-                known = {_source(each) for each in _inputs(earlier[column.name], former)}
-                for each in _inputs(column, current):
+                known = {_source(source) for source in _inputs(earlier[column.name], former)}
+                for source in _inputs(column, current):
                     # A field can get another number under the same name. Only a stored column outlasts that.
-                    if _source(each) not in known or (each.hidden and former.message != current.message):
-                        found[column.name].add(each.name)
+                    if _source(source) not in known or (source.hidden and former.message != current.message):
+                        found[column.name].add(source.name)
         return {name: frozenset(inputs) for name, inputs in found.items()}
 
     def revised(self, given: BodySchema, queues: Sequence[str], known: Collection[str], *, may_revert: bool) -> Self:
-        """Return the history after a run's options. Raises `OptionError`.
+        """Apply the schema `given` to `queues`, and return the history with the resulting new versions.
+
+        Raises `OptionError`.
 
         Args:
-            given: What the run adds or corrects. What it omits stays.
-            queues: The queues of the run.
+            given: The definitions to add or correct. Those that it omits stay as they are.
+            queues: The queues that the job processes.
             known: All queues of the table.
-            may_revert: Whether a definition that was replaced applies again. For an archive job it is a leftover.
+            may_revert: Whether `given` may reinstate a definition that a later version has replaced. The archive job
+                does not allow this, because such a definition is just left over in its options.
         """
-        named = tuple(each if each.queues else each._replace(queues=frozenset(known)) for each in self.versions)
+        named = tuple(old if old.queues else old._replace(queues=frozenset(known)) for old in self.versions)
         history = replace(self, versions=named)._with_queues(given, queues, may_revert=may_revert)
         changes = defaultdict(set)
         shared = [column for version in self.versions for column in version.schema.columns]
@@ -138,7 +161,7 @@ class SchemaHistory:
             # Without versions, a shared table has kept the schema of whichever job started last.
             is_foreign = own and not own[-1].created and not own[-1].queues <= {*queues}
             base = replace(current, columns=()) if is_foreign and given.columns and not may_revert else current
-            former = [] if may_revert else [each.schema for each in own[:-1]]
+            former = [] if may_revert else [version.schema for version in own[:-1]]
             if (schema := _revise(base, given, former, shared)) != current:
                 changes[schema].add(queue)
         now = datetime.now(UTC).isoformat(timespec="seconds")
@@ -146,7 +169,12 @@ class SchemaHistory:
         return replace(self, versions=(*history.versions, *added))
 
     def _with_queues(self, given: BodySchema, queues: Sequence[str], *, may_revert: bool) -> Self:
-        """Give new queues the versions of another queue of their job, or else the latest if they bring no schema."""
+        """Return the history with the job's new queues added to existing schema versions.
+
+        A queue is new if no version lists it. It joins the versions of another queue of the same job. If there is no
+        such queue and the job specifies no schema, it joins those of a queue that uses the latest version. With
+        `may_revert`, it always joins the latter.
+        """
         if not self.versions:
             return self
         new = {queue for queue in queues if not self._indexes(queue)}
@@ -155,8 +183,8 @@ class SchemaHistory:
             models += sorted(self.versions[-1].queues)
         shared = self._indexes(models[0]) if models else []
         versions = (
-            each._replace(queues=each.queues | new) if index in shared else each
-            for index, each in enumerate(self.versions)
+            version._replace(queues=version.queues | new) if index in shared else version
+            for index, version in enumerate(self.versions)
         )
         return replace(self, versions=tuple(versions))
 
@@ -165,7 +193,10 @@ class SchemaHistory:
 
 
 def _parts(schema: BodySchema) -> dict[object, str]:
-    """Return what a schema defines, each with its description."""
+    """Split a schema into definitions that can be compared, and map each to a description for messages.
+
+    The definitions are each column, each column without its type, the time zone, and the protobuf message type.
+    """
     parts: dict[object, str] = {column: str(column) for column in schema.columns}
     parts |= {_source(column): str(column) for column in schema.columns}
     if schema.time_zone:
@@ -176,13 +207,17 @@ def _parts(schema: BodySchema) -> dict[object, str]:
 
 
 def _inputs(column: Column, schema: BodySchema) -> list[Column]:
-    """Return the fields of the body that a column's expression uses."""
+    """Return the columns that a computed column's SQL expression uses, if they are parsed from the body."""
     used = names_in(column.expression)
-    return [each for each in schema.columns if each.name.lower() in used and not each.expression]
+    return [field for field in schema.columns if field.name.lower() in used and not field.expression]
 
 
 def _source(column: Column) -> object:
-    """Return where a column's values come from. A new type must not bring back a source that was replaced."""
+    """Return a key that identifies where a column's values come from: its name, path and expression.
+
+    The key omits the column's type. An outdated definition is therefore still recognized if it is given with a
+    different type.
+    """
     return column.name.lower(), column.path, column.expression
 
 
@@ -198,12 +233,12 @@ def _without_reverts(column: Column, current: Column, replaced: Collection[Colum
 def _revise(
     current: BodySchema, given: BodySchema, former: Sequence[BodySchema], shared: Sequence[Column]
 ) -> BodySchema:
-    time_zone = _newer(current.time_zone, given.time_zone, [each.time_zone for each in former])
-    message = _newer(current.message, given.message, [each.message for each in former])
+    time_zone = _newer(current.time_zone, given.time_zone, [schema.time_zone for schema in former])
+    message = _newer(current.message, given.message, [schema.message for schema in former])
     defined = {column.name.lower(): column for column in current.columns}
     replaced = {column for schema in former for column in schema.columns}
     try:
-        wanted = [_without_reverts(each, defined.get(each.name.lower(), each), replaced) for each in given.columns]
+        wanted = [_without_reverts(col, defined.get(col.name.lower(), col), replaced) for col in given.columns]
         if message:
             wanted = _with_message(current, wanted, message, shared, given.message_depth)
         columns = merge_schemas(current.columns, wanted)
@@ -217,15 +252,19 @@ def _revise(
 def _with_message(
     current: BodySchema, wanted: Sequence[Column], message: MessageType, shared: Sequence[Column], depth: int
 ) -> list[Column]:
-    """Check the wanted columns, and let the others follow their fields to a new message. Raises `ValueError`."""
+    """Return the column definitions to apply when a queue's bodies have the protobuf type `message`.
+
+    The `wanted` columns are checked against that type. If the type has changed, existing columns get the paths that
+    their fields have in the new type. Raises `ValueError`.
+    """
     before = current.message
-    check_columns([each for each in wanted if each not in current.columns], message)
+    check_columns([column for column in wanted if column not in current.columns], message)
     if message == before:
         return list(wanted)
     if wanted:
-        moved = {each: move_column(each, before, message) for each in current.columns}
-        names = {each.name.lower() for each in wanted}
-        changes = [moved.get(each, each) for each in wanted]
+        moved = {column: move_column(column, before, message) for column in current.columns}
+        names = {column.name.lower() for column in wanted}
+        changes = [moved.get(column, column) for column in wanted]
         changes += (new for old, new in moved.items() if new != old and old.name.lower() not in names)
     else:
         changes = follow_message(current.columns, before, message, shared, depth)

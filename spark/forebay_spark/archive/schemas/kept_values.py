@@ -1,4 +1,7 @@
-"""Combines a column's stored values with those of a backfill, so that no value is erased."""
+"""Keeps a backfill from erasing values when it recomputes a column from the message bodies.
+
+It combines the stored values with the recomputed ones.
+"""
 
 from collections.abc import Callable, Collection, Iterator
 from functools import partial
@@ -9,17 +12,19 @@ import pyarrow.compute as pc  # type: ignore[import-untyped]
 from numpy.typing import NDArray
 
 _Counter = Callable[[pa.Array], NDArray[np.int64]]
-"""Returns 1 for each row that has a value, and 0 for the others."""
+"""A function that maps an Arrow array to an array with 1 for each value that is set, and 0 elsewhere."""
 
 
 def keep_values(
     old: pa.Array, new: pa.Array, default_texts: Collection[str] | None = None
 ) -> tuple[pa.Array, NDArray[np.bool_]]:
-    """Return the new values, with the old where they would be lost, and the rows in which that happened.
+    """Return the `new` values of a column, but keep each `old` value that would be erased.
 
-    A struct is combined field by field. An array or a map is kept whole if any of its fields would have fewer values.
-    Protobuf gives a default for a field that a body lacks. With `default_texts`, those texts, 0 and false therefore
-    replace no other value either.
+    Also return a mask of the rows in which an old value was kept. Structs are combined field by field. An old array or
+    map is kept as a whole if the new one has fewer values in any field.
+
+    Protobuf returns a default instead of null for a field that a body lacks. If `default_texts` is given, these
+    defaults do not replace old values either. They are 0, false, and the strings in `default_texts`.
     """
     values, lost = _keep(old, new, _count_valid)
     if default_texts is None:
@@ -29,16 +34,19 @@ def keep_values(
 
 
 def has_default(values: pa.Array, default_texts: Collection[str]) -> NDArray[np.bool_]:
-    """Return the rows in which a protobuf field, or one within it, may be missing from the body."""
+    """Return a mask of the rows in which a column, or a field nested in it, is null or a protobuf default.
+
+    Such a value may mean that the field was missing from the message body.
+    """
     counts = _nested_counts(values, partial(_count_set, default_texts))
-    return np.asarray(np.any([each == 0 for each in counts], axis=0))
+    return np.asarray(np.any([count == 0 for count in counts], axis=0))
 
 
 def _keep(old: pa.Array, new: pa.Array, count: _Counter) -> tuple[pa.Array, NDArray[np.bool_]]:
     if pa.types.is_struct(old.type):
         members = [_keep(before, after, count) for before, after in zip(old.flatten(), new.flatten(), strict=True)]
         nulls = pc.and_(old.is_null(), new.is_null())
-        values = pa.StructArray.from_arrays([each for each, _ in members], fields=list(old.type), mask=nulls)
+        values = pa.StructArray.from_arrays([array for array, _ in members], fields=list(old.type), mask=nulls)
         return values, np.any([count(old) > count(new), *(lost for _, lost in members)], axis=0)
     pairs = zip(_nested_counts(old, count), _nested_counts(new, count), strict=True)
     lost = np.any([before > after for before, after in pairs], axis=0)
@@ -61,7 +69,10 @@ def _count_set(default_texts: Collection[str], values: pa.Array) -> NDArray[np.i
 
 
 def _nested_counts(values: pa.Array, count: _Counter) -> Iterator[NDArray[np.int64]]:
-    """Yield the number of values in each row, for a column and for everything in it."""
+    """Yield an array of per-row value counts for a column, and one for each field nested in it.
+
+    For the elements of a list or map, the counts are added up within each row.
+    """
     yield count(values)
     if pa.types.is_struct(values.type):
         for member in values.flatten():

@@ -1,4 +1,7 @@
-"""How messages become the rows of a Delta table, apart from the steps that need Spark SQL."""
+"""Converts messages to the rows of a Delta table.
+
+The steps that need Spark SQL, which are computed columns and constraints, are in `expressions`.
+"""
 
 import re
 from collections.abc import Iterator, Mapping
@@ -22,25 +25,32 @@ from forebay_spark.bodies.protobuf import default_texts
 DEFAULT_MAX_EVENT_AGE = timedelta(days=365)
 DEFAULT_MAX_EVENT_LEAD = timedelta(days=1)
 REJECTED = "#rejected"
-"""The temporary column that marks the rows which the table's constraints do not admit."""
+"""Name of the temporary column that marks the rows that violate the table's constraints."""
 KEPT = "#kept"
-"""The temporary column that marks the rows in which a backfill has kept a value in place of null."""
+"""Name of a temporary column that flags the rows where a backfill kept a value instead of erasing it."""
 STORED_PREFIX = "#stored_"
-"""Names the temporary copy of a column, to which a backfill returns if the new value violates a constraint."""
+"""Name prefix of the temporary columns in which a backfill saves the old values of other columns.
+
+If a new value violates a table constraint, the old value is restored from there.
+"""
 UNSET_PREFIX = "#unset_"
-"""Names the temporary column that marks the rows whose body may lack a replaced input of a computed column."""
+"""Name prefix of temporary boolean columns that a backfill adds to the rows.
+
+There is one for each computed column whose input fields have changed. It is true if the row's message body may lack one
+of those protobuf fields.
+"""
 _ERROR_BOUNDARY = re.compile(f"{ERROR_SEPARATOR}(?=column |the row )")
 
 
 @dataclass(frozen=True)
 class TableRows:
-    """The rules for a table's rows."""
+    """The rules for turning messages into a table's rows: typed columns, partition date and constraints."""
 
     schema: pa.Schema
-    """All columns of the table, including those that its owner has added."""
+    """The Arrow schema of the whole table, including any columns that users have added themselves."""
     columns: tuple[Column, ...] = ()
     event_time: str = ""
-    """The column whose date partitions the table. The time of receipt stands in where it is null or out of range."""
+    """The column whose date partitions the table. The receive time is used where it is null or out of range."""
     drop_bodies: bool = False
     time_zone: str = ""
     """The zone of times without an offset. Empty for UTC."""
@@ -52,13 +62,20 @@ class TableRows:
     preserved: frozenset[str] = frozenset()
     """The columns whose stored values a backfill must not change."""
     completed: frozenset[str] = frozenset()
-    """The columns that a backfill fills only where they are null, as inputs of the computed ones."""
+    """The columns that a backfill fills only in the rows where they are null.
+
+    They are not selected for the backfill themselves, but are inputs of a computed column that is.
+    """
     keeps_values: bool = False
-    """Whether a backfill keeps a stored value where it finds none."""
+    """Whether a backfill keeps a column's old value if parsing the message body again gives no value."""
     may_be_shared: bool = False
-    """Whether a backfill may meet rows that another job has written with its own schema."""
+    """Whether a backfill may encounter rows that another archive job wrote with a different schema."""
     replaced_inputs: Mapping[str, frozenset[str]] = field(default_factory=dict)
-    """By computed column: the protobuf fields that earlier bodies may lack, and whose defaults must erase nothing."""
+    """For each computed column, the protobuf fields that it reads but that older messages may lack.
+
+    Protobuf returns a default, such as 0, for a missing field. A backfill must not replace a stored value with one that
+    is computed from such a default.
+    """
 
     @property
     def computed(self) -> list[Column]:
@@ -67,18 +84,21 @@ class TableRows:
 
     @property
     def needs_sql(self) -> bool:
-        """Whether rows must pass through a DataFrame."""
+        """Whether there are computed columns or constraints, so that rows must pass through a Spark DataFrame."""
         return bool(self.computed or self.constraints)
 
     @property
     def event_days(self) -> tuple[int, int]:
-        """The first and last date that an event may be partitioned by, in days after the date of its receipt."""
+        """The allowed range of a row's event date, as (earliest, latest) days relative to its receive date.
+
+        A row is partitioned by its event date only if that date is within this range.
+        """
         day = timedelta(days=1)
         return -self.max_event_age // day, -(-self.max_event_lead // day)
 
     @property
     def hidden_fields(self) -> list[pa.Field]:
-        """The columns that exist only until the computed ones are evaluated."""
+        """Return the temporary columns that are needed to evaluate computed columns, but are not stored."""
         fields = [pa.field(column.name, arrow_type(column.type)) for column in self.columns if column.hidden]
         fields += (self.schema.field(name).with_name(STORED_PREFIX + name) for name in self.restorable)
         fields += (pa.field(UNSET_PREFIX + name, pa.bool_()) for name in self.replaced_inputs)
@@ -86,16 +106,25 @@ class TableRows:
 
     @property
     def restorable(self) -> list[str]:
-        """The columns that need a copy under `STORED_PREFIX`."""
-        filled = [each.name for each in self.columns if not each.hidden and each.name not in self.preserved]
+        """The columns whose old values a backfill saves in temporary columns, named with `STORED_PREFIX`.
+
+        The old values are put back if the recomputed row violates a table constraint.
+        """
+        filled = [col.name for col in self.columns if not col.hidden and col.name not in self.preserved]
         return filled if self.keeps_values and self.constraints else []
 
     def is_valid_under(self, later: "TableRows") -> bool:
-        """Return whether rows that were written by these rules can be committed. The table may have more columns."""
+        """Return whether rows built with these settings are still valid after the settings changed to `later`.
+
+        They are valid if the only change is that the table has more columns.
+        """
         return replace(later, schema=self.schema) == self and set(self.schema) <= set(later.schema)
 
     def parse(self, rows: pa.RecordBatch) -> Iterator[pa.RecordBatch]:
-        """Set the columns that are read from `body`, and `body_error` and `date`. A row without a body is unchanged."""
+        """Parse each row's `body`, and yield the rows with the parsed columns, `body_error` and `date` set.
+
+        A row without a body is unchanged.
+        """
         if not (fields := [column for column in self.columns if not column.expression]):
             yield self._fill(rows, {"body_error": pa.nulls(len(rows), pa.string())})
             return
@@ -107,7 +136,7 @@ class TableRows:
             yield with_columns(part, {"date": self.dates(part)}) if has_event_time else part
 
     def read_column(self, bodies: pa.Array, column: Column) -> pa.Array:
-        """Return the values that one or more bodies have for a stored column without an expression."""
+        """Parse bodies, and return their values for one stored column that has no expression."""
         parts = [columns[column.name] for columns, _ in parse_bodies(bodies, [column], self._zone, self.message)]
         values = conform_array(pa.concat_arrays(parts), self.schema.field(column.name).type)
         return pc.if_else(bodies.is_null(), pa.nulls(len(values), values.type), values)
@@ -118,7 +147,7 @@ class TableRows:
 
     def _fill(self, rows: pa.RecordBatch, parsed: Mapping[str, pa.Array]) -> pa.RecordBatch:
         columns = {name: values for name, values in parsed.items() if name not in self.preserved}
-        if "body_error" not in rows.schema.names:  # they are new
+        if "body_error" not in rows.schema.names:  # the rows are new messages, not those of a backfill
             return with_columns(rows, columns)
         errors = columns.pop("body_error")
         stored = {name: rows[name] for name in columns if name in rows.schema.names}
@@ -138,26 +167,34 @@ class TableRows:
         if self.message:
             texts = default_texts(self.message)
             for name, inputs in self.replaced_inputs.items():
-                unset = [has_default(columns[each], texts) for each in inputs]
+                unset = [has_default(columns[source], texts) for source in inputs]
                 columns[UNSET_PREFIX + name] = pa.array(np.any(unset, axis=0))
         filled = with_columns(rows, {**columns, KEPT: pa.array(kept)})
         return with_columns(filled, {"body_error": self._errors(filled, errors, unchanged)})
 
     def _foreign(self, rows: pa.RecordBatch, errors: pa.Array) -> pa.Array:
-        """Find the rows with values that the schema cannot have read. Raises `ArchiveError` if SQL would alter them."""
-        filled = [each for each in self.columns if not each.hidden and each.name not in self.preserved]
-        has_values = reduce(pc.or_, (rows[each.name].is_valid() for each in filled), pa.repeat(False, len(rows)))
+        """Return a mask of the rows that another job seems to have written with a different schema.
+
+        Such a row has stored values, although this schema can read nothing from its body. Raises `ArchiveError` if
+        there are such rows and the backfill includes a computed column, which would alter them.
+        """
+        filled = [col for col in self.columns if not col.hidden and col.name not in self.preserved]
+        has_values = reduce(pc.or_, (rows[col.name].is_valid() for col in filled), pa.repeat(False, len(rows)))
         was_unread = pc.match_substring(rows["body_error"], NOTHING_READ).fill_null(False)
         is_foreign = pc.and_not(pc.and_(pc.equal(errors, NOTHING_READ).fill_null(False), has_values), was_unread)
-        if is_foreign.true_count and any(each.expression for each in filled):
+        if is_foreign.true_count and any(col.expression for col in filled):
             raise ArchiveError("its rows seem to have another job's schema: add --queue, --revert and its --schema")
         return is_foreign
 
     def _errors(self, rows: pa.RecordBatch, found: pa.Array, unchanged: pa.Array) -> pa.Array:
-        """Combine the new errors of the columns that are filled with the stored errors of the others."""
+        """Return the new `body_error` column, which lists each row's parse errors, after a backfill.
+
+        For the columns that the backfill has recomputed, it lists the new errors. For all remaining columns, it keeps
+        the old errors.
+        """
         filled = {column.name for column in self.columns} - self.preserved - self.completed
         computed = filled & {column.name for column in self.computed}
-        fields = (rows[each.name].is_valid() for each in self.columns if not each.expression and not each.hidden)
+        fields = (rows[col.name].is_valid() for col in self.columns if not col.expression and not col.hidden)
         has_values = reduce(pc.or_, fields, pa.repeat(False, len(rows))).to_numpy(zero_copy_only=False)
         is_unchanged = unchanged.to_numpy(zero_copy_only=False)
         errors = pc.if_else(unchanged, None, found).to_numpy(zero_copy_only=False)
@@ -176,7 +213,11 @@ class TableRows:
         return pa.array(errors, pa.string())
 
     def dates(self, rows: pa.RecordBatch) -> pa.Array:
-        """Return the date of each row's event if that is in range, or else its `date`."""
+        """Return the partition date of each row.
+
+        This is the date of the row's event time, if that is close enough to its receive time (see `event_days`).
+        Otherwise the row keeps the value of its `date` column.
+        """
         events = utc_dates(rows[self.event_time])
         days = pc.days_between(utc_dates(rows["timestamp"]), events)
         first, last = self.event_days
@@ -185,7 +226,7 @@ class TableRows:
 
 
 def _parts(error: str | None) -> Iterator[tuple[str, str]]:
-    """Yield each problem in a row's error, after the name of its column if it has one."""
+    """Yield (column name, problem) for each problem in a row's `body_error`. The name is empty if it has no column."""
     for part in _ERROR_BOUNDARY.split(error) if error else ():
         named = re.match(r"column (\w+)", part)
         yield named[1] if named else "", part

@@ -14,9 +14,10 @@ MAX_FILES = 20
 
 
 def sample_rows(access: ArrowFiles, files: Sequence[TableFile], schema: pa.Schema, count: int) -> pa.RecordBatch:
-    """Return the first rows of files from the newest to the oldest, so that fields of every age appear.
+    """Return a sample of up to `count` archived messages, taken from files of all ages.
 
-    They have only the standard columns. Raises `ArchiveError` or `OSError`.
+    It consists of the first rows of several files, ordered from the newest file to the oldest, so that both new and old
+    body fields appear. Columns that are parsed from the bodies are left out. Raises `ArchiveError` or `OSError`.
     """
     optional = optional_fields(schema)
     columns = pa.schema([*TABLE_SCHEMA, *optional.values()])
@@ -24,7 +25,7 @@ def sample_rows(access: ArrowFiles, files: Sequence[TableFile], schema: pa.Schem
     wanted = min(len(ordered), MAX_FILES, count)
     chosen = [ordered[index * (len(ordered) - 1) // max(wanted - 1, 1)] for index in range(wanted)]
     samples = {}
-    # The smallest first, so that the others make up for what they lack.
+    # Read the smallest files first, so that the larger ones make up for any shortfall of rows.
     for done, file in enumerate(sorted(chosen, key=lambda file: file.rows or 0)):
         samples[file] = list(_first_rows(access, file, columns, count // (wanted - done), MAX_SAMPLE_BYTES // wanted))
         count -= sum(map(len, samples[file]))

@@ -1,4 +1,4 @@
-"""Reconciles the options of a run with the columns and properties of its Delta table."""
+"""Works out how a job's command-line options change the columns and properties of its Delta table."""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -34,17 +34,23 @@ MAX_EVENT_LEAD_PROPERTY = "forebay.maxEventLead"
 
 
 class Settings(NamedTuple):
-    """A table as it will be once a run's options are applied."""
+    """The state that a Delta table will have once a job's options are applied.
+
+    It consists of the schema, the table properties, and each queue's settings for converting messages to rows.
+    """
 
     schema: pa.Schema
     properties: dict[str, str]
     rules: dict[str, TableRows]
-    """By queue."""
+    """The settings for turning messages into table rows, by queue."""
 
 
 @dataclass(frozen=True)
 class TableOptions:
-    """The options of a run. Except for `drop_bodies`, one that is not given keeps the table's value."""
+    """The command-line options of a job that configure its Delta table.
+
+    If an option is not given, the table keeps its stored setting. `drop_bodies` is the exception to this.
+    """
 
     schema: BodySchema = field(default_factory=BodySchema)
     event_time: str = ""
@@ -53,14 +59,21 @@ class TableOptions:
     max_event_age: timedelta | None = None
     max_event_lead: timedelta | None = None
     may_revert: bool = False
-    """Whether `schema` may bring back a definition that the table has replaced."""
+    """Whether `schema` may reinstate an old definition that a later schema version has replaced."""
 
     def rows(self, table: "DeltaTable", queue: str = "") -> TableRows:
-        """Return the rules of a queue. The schema is the table's, whatever the options say. Raises `OptionError`."""
+        """Return the settings for converting a queue's messages to rows of the table.
+
+        The columns come from the schema stored in the table, even if the job's options specify another one. Raises
+        `OptionError`.
+        """
         return self._rules(table.metadata().configuration, table_schema(table), constraints(table), queue)
 
     def settings(self, table: "DeltaTable | None", queues: Sequence[str], known: Collection[str] = ()) -> Settings:
-        """Apply the options to some of the `known` queues of a table, if there is one yet. Raises `OptionError`."""
+        """Compute the schema and properties that the table will have once these options apply to `queues`.
+
+        `table` is None if the table does not exist yet. `known` lists all queues in the table. Raises `OptionError`.
+        """
         stored = table.metadata().configuration if table else {}
         if self.event_time not in ("", event_time := stored.get(EVENT_TIME_PROPERTY) or self.event_time):
             raise OptionError(
@@ -84,7 +97,7 @@ class TableOptions:
         return Settings(schema, properties, rules)
 
     def longer_retention(self, table: "DeltaTable") -> dict[str, str]:
-        """Return the properties of the retention, if the options raise it."""
+        """Return the retention properties to set if the options raise the retention, or else an empty dict."""
         return self._retention_properties() if self.retention and self.retention > retention(table) else {}
 
     def _retention_properties(self) -> dict[str, str]:
@@ -112,8 +125,8 @@ class TableOptions:
             raise OptionError("--drop-bodies would leave nothing of a body: add --schema with some of its fields")
         schema = _extend(schema, bodies.columns)
         columns = (
-            each if each.hidden else replace(each, type=widened(each.type, schema.field(each.name).type))
-            for each in bodies.columns
+            column if column.hidden else replace(column, type=widened(column.type, schema.field(column.name).type))
+            for column in bodies.columns
         )
         return TableRows(
             schema,
@@ -136,8 +149,8 @@ def _duration(properties: Mapping[str, str], name: str) -> timedelta | None:
 
 
 def _extend(schema: pa.Schema, columns: Sequence[Column]) -> pa.Schema:
-    """Append the columns that a table lacks, and widen others. Raises `OptionError` if it has one in another form."""
-    fields = {each.name.lower(): each for each in schema}
+    """Add missing columns to a schema, and widen existing ones. Raises `OptionError` for an incompatible column."""
+    fields = {stored.name.lower(): stored for stored in schema}
     for column in columns:
         kind = arrow_type(column.type)
         if present := fields.get(column.name.lower()):

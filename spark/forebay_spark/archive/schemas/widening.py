@@ -12,7 +12,10 @@ _NUMBERS = [ColumnType(name) for name in ("SMALLINT", "INT", "BIGINT", "DOUBLE")
 
 
 def common_type(stored: pa.DataType, wanted: pa.DataType) -> pa.DataType | None:
-    """Return the wider of two types, with the struct fields of both, or None if neither holds the other's values."""
+    """Return the wider of two Arrow types, or None if neither can hold the other's values.
+
+    For structs, the result has the fields of both.
+    """
     if holds(stored, wanted) or _is_wider(stored, wanted):
         return stored
     if pa.types.is_struct(stored) and pa.types.is_struct(wanted):
@@ -31,7 +34,10 @@ def common_type(stored: pa.DataType, wanted: pa.DataType) -> pa.DataType | None:
 
 
 def needs_copy(stored: pa.DataType, wanted: pa.DataType) -> bool:
-    """Return whether files must be rewritten for a wider type. Readers take a missing struct field for null."""
+    """Return whether data files must be rewritten when a column's type changes from `stored` to `wanted`.
+
+    Adding a struct field needs no rewrite, except within a map, because readers treat a missing field as null.
+    """
     if pa.types.is_struct(stored):
         return any(needs_copy(field.type, wanted.field(field.name).type) for field in stored)
     if pa.types.is_list(stored):
@@ -40,18 +46,18 @@ def needs_copy(stored: pa.DataType, wanted: pa.DataType) -> bool:
 
 
 def widened(kind: ColumnType, stored: pa.DataType) -> ColumnType:
-    """Return a type with its numbers as wide as they are stored."""
+    """Return a column type with its numeric types widened to those that the table stores."""
     if holds(stored, arrow_type(kind)):
         return kind
     if kind.name == "STRUCT":
-        members = (replace(each, type=widened(each.type, stored.field(each.name).type)) for each in kind.members)
+        members = (replace(part, type=widened(part.type, stored.field(part.name).type)) for part in kind.members)
         return replace(kind, members=tuple(members))
     if kind.members:
         element = stored.item_type if kind.name == "MAP" else stored.value_type
         return ColumnType.collection(kind.name, widened(kind.members[0].type, element))
     if pa.types.is_decimal(stored):
         return ColumnType("DECIMAL", stored.precision, stored.scale)
-    return next(each for each in _NUMBERS if arrow_type(each) == stored)
+    return next(number for number in _NUMBERS if arrow_type(number) == stored)
 
 
 def _is_wider(wide: pa.DataType, narrow: pa.DataType) -> bool:
