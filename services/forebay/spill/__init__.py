@@ -1,7 +1,15 @@
-"""Spill queues on Redis streams: ordered storage for data that a receiver cannot accept yet.
+"""Queues in Redis streams, which store data in order while its receiver cannot accept it.
 
-`Spill` is a service's client of one Redis deployment. It provides a `Spool` (a queue) or a `Timetable` (a schedule) for
-each owner. An owner is whatever the data is kept for: a peer, a recipient or a publisher.
+Start reading at the `client` module, and continue with `spool.spool`. The package uses these terms:
+
+- `Spill`: the client through which a service uses one Redis deployment.
+- owner: the party for which a backlog is stored, such as a peer, a recipient or a publisher.
+- spool: one owner's queue. It is stored as a list of Redis streams, which are called segments.
+- resend stream: the segment of a spool that is currently being read for delivery.
+- timetable: one owner's values, sorted by the time at which they are due.
+- lease: a lock with an expiry time, which lets only one service process change an owner's Redis keys.
+- compaction: a Spark job that rewrites segments while the service keeps running.
+- packing: compressing many stream entries into a single entry, which is called a block.
 """
 
 from forebay.spill.client import Spill

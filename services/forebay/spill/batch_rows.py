@@ -1,13 +1,18 @@
-"""The rows in which a timetable keeps batches of samples, one by one or packed into blocks.
+"""The format of the Redis rows in which a `Timetable` stores batches of samples (published messages).
+
+A row holds either one batch, or several batches that are compressed into a block.
 
 | Row     | Key                                        | Time | Value                   |
 |---------|--------------------------------------------|------|-------------------------|
 | a batch | `LAST:SAMPLES:BYTES`                       | LAST | defined by the service  |
 | a block | `LAST:SAMPLES:BYTES:packed:BATCHES:STORED` | LAST | see `blocks`            |
 
-LAST is the position of the last sample, BYTES the size of the payloads, and STORED that of the block. An entry of a
-block is SAMPLES (4) | BYTES (4) | value, and has LAST as its time. Releases before 0.8.0 cannot parse a block's key,
-and so refuse the whole table.
+LAST is the position (sequence number) of the row's last sample, and the rows are sorted by it. SAMPLES is the number of
+samples, and BYTES is the size of their payloads. BATCHES is the number of batches in a block, and STORED is the block's
+compressed size.
+
+Inside a block, each batch is stored as SAMPLES (4 bytes), BYTES (4 bytes) and its value, with LAST as its time.
+Releases before 0.8.0 cannot parse a block's key, and so refuse the whole table.
 """
 
 import struct
@@ -19,17 +24,23 @@ from forebay.spill.errors import SpillAnswerError
 from forebay.spill.timetable import ROW_OVERHEAD
 
 UNORDERED = 1
-"""The time of rows that have no position."""
+"""The time under which a Redis table sorts those rows that hold no messages, such as its state.
+
+Rows of messages use the position of their last message as their time.
+"""
 REMEDY = "run the release that wrote it, or delete it"
 BATCH_OVERHEAD = 185
-"""Bytes of a batch's row besides its samples, with a peer ID and a typical URI: measured are 155 to 225."""
+"""Approximate bytes of Redis memory that a stored message batch takes in addition to its messages.
+
+Measurements with a typical URI gave 155 to 225 bytes.
+"""
 SAMPLE_OVERHEAD = 3
 _PACKED = b":packed:"
 _HEADER = struct.Struct("<II")
 
 
 class BlockKey(NamedTuple):
-    """The key of a block, which gives the totals of its batches without reading it."""
+    """The key of a compressed block of message batches. It gives their totals, so the block need not be read."""
 
     last: int
     samples: int
@@ -39,43 +50,54 @@ class BlockKey(NamedTuple):
 
     @property
     def memory(self) -> int:
-        """Approximate bytes of Redis' memory that the row takes."""
+        """Approximate bytes of Redis memory that this compressed block takes."""
         return ROW_OVERHEAD + blocks.allocated(self.stored)
 
     @property
     def unpacked_memory(self) -> int:
-        """The memory that its batches took."""
+        """Approximate bytes of Redis memory that the block's message batches took before compression."""
         return batch_memory(self.batches, self.samples, self.nbytes)
 
     def encode(self) -> bytes:
-        """Return the row's key."""
+        """Return the key under which Redis stores this compressed block of message batches."""
         return b"%d:%d:%d:packed:%d:%d" % self
 
 
 class BatchKey(NamedTuple):
-    """The key of a stored batch, which gives its position and size without reading it."""
+    """The Redis key of a stored batch of messages, in parsed form.
+
+    It has the sequence number of the batch's last message, the number of messages and their size. These are thus known
+    without reading the batch.
+    """
 
     last: int
     samples: int
     nbytes: int
-    """Total size of the payloads."""
+    """Total size in bytes of the payloads of the batch's messages."""
     block: BlockKey | None = None
-    """The block that has the batch, if it is packed."""
+    """The key of the compressed block that contains the batch, or None if the batch is not in a block."""
 
     @property
     def memory(self) -> int:
-        """Approximate bytes that Redis frees when the batch is deleted. A block is deleted with its last batch."""
+        """Approximate bytes of Redis memory that deleting this message batch frees.
+
+        If the batch is part of a compressed block, this is 0 except for the block's last batch, whose deletion frees
+        the whole block.
+        """
         if self.block is None:
             return batch_memory(1, self.samples, self.nbytes)
         return self.block.memory if self.last == self.block.last else 0
 
     def encode(self) -> bytes:
-        """Return the key of its row."""
+        """Return the key under which Redis stores this message batch, or the block that contains it."""
         return self.block.encode() if self.block else b"%d:%d:%d" % self[:3]
 
     @classmethod
     def decode(cls, key: bytes) -> "BatchKey":
-        """Parse a row's key. A block appears as one large batch. Raises `SpillAnswerError`."""
+        """Parse the key of a Redis row that holds a message batch or a compressed block of batches.
+
+        For a block, the result has the totals of all its batches. Raises `SpillAnswerError`.
+        """
         try:
             if _PACKED in key:
                 block = BlockKey(*map(int, key.replace(_PACKED, b":").split(b":")))
@@ -86,17 +108,17 @@ class BatchKey(NamedTuple):
             raise SpillAnswerError(f"the stored key {key[:64]!r} is damaged: {REMEDY}") from None
 
     def after(self, position: int) -> int:
-        """Return how many of the batch's samples follow a position."""
+        """Return how many of the batch's messages have a sequence number greater than `position`."""
         return max(0, min(self.samples, self.last - position))
 
 
 def batch_memory(batches: int, samples: int, nbytes: int) -> int:
-    """Return the approximate bytes of Redis' memory that batches take before packing."""
+    """Return the approximate bytes of Redis memory that message batches take before they are compressed into blocks."""
     return batches * BATCH_OVERHEAD + samples * SAMPLE_OVERHEAD + nbytes
 
 
 def pack(keys: Sequence[BatchKey], values: Sequence[bytes]) -> tuple[BlockKey, bytes]:
-    """Return the row that replaces consecutive batches."""
+    """Compress consecutive message batches into one block, and return the row that replaces them."""
     entries = [_HEADER.pack(key.samples, key.nbytes) + value for key, value in zip(keys, values, strict=True)]
     data = blocks.encode(blocks.Block(1, [key.last for key in keys], entries), _HEADER.size)
     samples = sum(key.samples for key in keys)
@@ -105,7 +127,7 @@ def pack(keys: Sequence[BatchKey], values: Sequence[bytes]) -> tuple[BlockKey, b
 
 
 def unpack(key: BlockKey, data: bytes) -> dict[BatchKey, bytes]:
-    """Return the batches of a block in order, with their values. Raises `SpillAnswerError`."""
+    """Return the message batches of a compressed block in order, with their values. Raises `SpillAnswerError`."""
     block = blocks.decode(b"%d-%d" % (key.last, key.batches), data)
     batches = {}
     for last, entry in zip(block.times, block.entries, strict=True):

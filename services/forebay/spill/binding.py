@@ -17,18 +17,21 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class SpillBinding:
-    """The spill client of one service, created for the first URL that a configuration provides.
+    """Holds a service's Redis client, and keeps it in step with the service's configuration.
 
-    Later URLs may change the credentials and options. Moving to another server requires a restart.
+    The client is created when a configuration first provides a Redis URL. Later configurations may change the URL's
+    credentials and options, but moving to another server requires a restart.
     """
 
     def __init__(
         self, service: str, directory: Path, name: str = "", label: Callable[[str], str] = str, resource: str = ""
     ) -> None:
-        """`directory` is the service's data directory, which stores its lease holder ID.
+        """Prepare to create a Redis client once a URL is known.
 
-        `resource` is the name of the service's resource. A compaction covers several services, so it reports each
-        backlog as `RESOURCE/LABEL`. For the rest, see `Spill`.
+        `directory` is the service's data directory, which stores the ID under which the service holds leases in Redis.
+        `resource` is the name of the service's Kubernetes resource. A compaction job works on several services, so it
+        shows each backlog as `RESOURCE/LABEL`, where `label` supplies the second part. For the other arguments, see
+        `Spill`.
         """
         self._resource = resource
         self._label = label
@@ -47,9 +50,10 @@ class SpillBinding:
         return self.spill
 
     def update(self, url: str) -> str:
-        """Apply the credentials and options of `url` to the open client, and return an error message or "".
+        """Give the open Redis client the credentials and options of `url`.
 
-        An empty URL, which stands for a missing or invalid Spill, changes nothing.
+        Return an error message, or "" on success. An empty URL changes nothing; it means that the Spill resource is
+        missing or invalid.
         """
         if self.spill is None or url in ("", self._url):
             return ""
@@ -61,21 +65,21 @@ class SpillBinding:
         return ""
 
     def backlogs(self) -> list[SpillBacklog]:
-        """Return the backlogs that take the most memory, the largest first."""
+        """Return the service's backlogs that take the most Redis memory, the largest first."""
         memory: Counter[str] = Counter()
         for owner, nbytes in self.spill.memory_by_owner().items() if self.spill else ():
             if nbytes:
                 memory[self._label(owner)] += nbytes
-        return [SpillBacklog(*each) for each in memory.most_common(LISTED_BACKLOGS)]
+        return [SpillBacklog(*backlog) for backlog in memory.most_common(LISTED_BACKLOGS)]
 
     @property
     def packable_bytes(self) -> int:
-        """The most that a compaction could pack in one backlog."""
+        """The largest number of bytes that a compaction job could compress in any single Redis queue."""
         return self.spill.packable_bytes if self.spill else 0
 
     @property
     def usage(self) -> SpillUsage | None:
-        """The memory of the Spill; None without one."""
+        """The memory use of the Spill; None without a Spill."""
         return self.spill.usage if self.spill else None
 
     def filling_warning(self) -> str:
@@ -87,7 +91,11 @@ class SpillBinding:
         log.warning("the Spill is filling", resource=self._resource, problem=self.filling_warning())
 
     def apply(self, url: str, durability: Durability | None, uid: str, on_open: Callable[[Spill], None]) -> str:
-        """Open the client and pass it to `on_open` the first time there is a URL; after that, call `update`."""
+        """Apply the Redis URL of a new configuration, and return an error message or "".
+
+        For the first non-empty URL, create the client and pass it to `on_open`. For later URLs, update the client's
+        credentials and options.
+        """
         if url and self.spill is None:
             on_open(self.open(url, durability, uid))
         return self.update(url)

@@ -1,4 +1,7 @@
-"""Blocks: stream entries that each stand for many entries of a spool. A stream of blocks is *packed*.
+"""Encodes and decodes blocks.
+
+A block is one Redis stream entry that holds many queue entries in compressed form. A stream that consists of blocks is
+called *packed*. In this layout, the numbers in parentheses are sizes in bytes:
 
     block   = version (1) | the content as a zstd frame with a checksum
     content = header width (1) | number of entries (4) | their transposed records | their remaining bytes, in order
@@ -23,13 +26,19 @@ from forebay.spill.errors import SpillAnswerError
 from forebay.spill.redis.scripts import BATCH_BYTES
 
 FIELD = b"z"
-"""The field name of a block in its stream entry."""
+"""The name of the field that holds a compressed block's data in a Redis stream entry."""
 VERSION = 1
 COMPRESSION_LEVEL = 6
 MAX_CONTENT_BYTES = 1 << 30
-"""Above the largest entry that Redis takes."""
+"""Maximum bytes that a block may have after decompression.
+
+It exceeds the largest entry that Redis accepts, so any single entry fits into a block.
+"""
 MIN_GAIN = 0.1
-"""The part of their memory that packing must free, or entries are left as they are."""
+"""Minimum fraction of memory that compressing queue entries into blocks must free.
+
+If it frees less, the entries stay uncompressed.
+"""
 _PREFIX = struct.Struct("<BI")
 _TIME_BYTES, _LENGTH_BYTES = 8, 4
 
@@ -39,22 +48,25 @@ class DamagedBlockError(SpillAnswerError):
 
 
 class Block(NamedTuple):
-    """Consecutive entries of a packed stream."""
+    """A group of consecutive queue entries that Redis stores compressed, as a single stream entry."""
 
     first: int
-    """Position of the first entry."""
+    """The position of the block's first entry among all entries of its Redis stream, counted from 1."""
     times: Sequence[int]
-    """Append times in milliseconds since the epoch. They never decrease."""
+    """The time at which each of the block's entries was appended to the queue, in order.
+
+    The times are in milliseconds since the epoch, and never decrease.
+    """
     entries: list[bytes]
 
     @property
     def positions(self) -> range:
-        """The positions of all entries."""
+        """The positions of the block's entries among all entries of their Redis stream, counted from 1."""
         return range(self.first, self.first + len(self.entries))
 
     @property
     def id(self) -> bytes:
-        """The block's ID in its stream."""
+        """The Redis stream ID under which this block is stored. It is the ID of the block's last queue entry."""
         return b"%d-%d" % (self.times[-1], self.positions[-1])
 
     def entry_ids(self) -> list[bytes]:
@@ -63,23 +75,29 @@ class Block(NamedTuple):
 
 
 def position(entry_id: bytes) -> int:
-    """Return the position of a packed entry."""
+    """Return the ordinal number of a queue entry within a compressed Redis stream, counted from 1.
+
+    In such a stream, entry IDs have the form `<time>-<number>`.
+    """
     return int(entry_id.partition(b"-")[2])
 
 
 def allocated(size: int) -> int:
-    """Return the memory that Redis' allocator uses for `size` bytes. It has four size classes for each doubling."""
+    """Return the bytes of memory that Redis really allocates for a value of `size` bytes.
+
+    Its allocator rounds sizes up, in four steps between one power of two and the next.
+    """
     step = 1 << max(4, (size - 1).bit_length() - 3)
     return -(-size // step) * step
 
 
 def is_worthwhile(before: int, after: int) -> bool:
-    """Return whether packing frees enough memory."""
+    """Return whether compressing entries from `before` to `after` bytes frees enough memory."""
     return after <= before * (1 - MIN_GAIN)
 
 
 def gather(rows: Iterable[tuple[int, bytes]], max_entries: int) -> Iterator[tuple[list[int], list[bytes]]]:
-    """Divide rows of append time and data into the times and entries of blocks.
+    """Group (append time, data) pairs for compression, and yield the times and data of each group.
 
     Stream IDs must increase, so a row that is older than its predecessor gets the predecessor's time.
     """
@@ -101,7 +119,11 @@ def gather(rows: Iterable[tuple[int, bytes]], max_entries: int) -> Iterator[tupl
 
 
 def encode(block: Block, header_width: int = 0) -> bytes:
-    """Serialize a block. `header_width` is the size of a binary header, if the entries have one."""
+    """Compress a block of queue entries for storage in Redis.
+
+    If each entry starts with a fixed-size binary header, pass that size as `header_width`, so that the headers are
+    stored together and compress better.
+    """
     entries, count = block.entries, len(block.entries)
     lengths = list(map(len, entries))
     width = header_width if min(lengths) >= header_width else 0

@@ -1,4 +1,4 @@
-"""The spill client: connects a service to Redis, provides its spools and timetables, and renews their leases."""
+"""The spill client: connects a service to Redis, provides its queues and schedules, and renews their leases."""
 
 import asyncio
 from collections.abc import Callable, Iterable, Mapping
@@ -41,20 +41,24 @@ from forebay.util.spill_usage import SpillUsage, combined_usage, limited_usage
 
 
 class Spill:
-    """A service's client of one Redis deployment.
+    """The client through which a service stores its backlogs in one Redis deployment.
 
-    Create it inside a running event loop. It connects and reconnects in the background, so neither the constructor nor
-    `spool` waits for Redis or fails without it.
+    Create it inside a running event loop. It connects and reconnects in the background, so creating it or calling
+    `spool` works at once, even while Redis is unreachable.
     """
 
     def __init__(self, settings: SpillSettings, service: str, uid: str, name: str = "") -> None:
-        """Create the client. `service` and `uid` (of the service's resource) are the prefix of all keys.
+        """Create the client. Its Redis keys are prefixed with `service` and `uid`, the UID of the resource.
 
-        With `name` (`namespace/name`), a later resource of that name finds this one among its `predecessors`. Raises
-        `SpillSettingsError` if the URL is invalid.
+        `name` is the resource's `namespace/name`. If it is given, and the resource is later recreated with a new UID,
+        the new client can find this one's data through `predecessors`. Raises `SpillSettingsError` if the URL is
+        invalid.
         """
         self.label: Callable[[str], str] = str
-        """Returns the name by which users know an owner. Compactions report it."""
+        """A function that returns the display name of a backlog's owner, such as a peer.
+
+        Compactions report that name.
+        """
         self.metrics = SpillMetrics()
         self.losses = LossTracker()
         self.always_durable = settings.durability == "always"
@@ -86,13 +90,16 @@ class Spill:
 
     @property
     def available(self) -> bool:
-        """Whether all servers that hold keys are connected."""
+        """Whether the client is connected to its Redis server or, in a cluster, to all masters that hold keys."""
         servers = self._topology.servers()
         return bool(servers) and all(server.available for server in servers)
 
     @property
     def failing_over(self) -> bool:
-        """Whether a planned failover interrupts writes. Unlike an outage, it ends within seconds."""
+        """Whether writes are interrupted because Redis Sentinel is replacing a working master.
+
+        Unlike an outage, such a planned failover ends within seconds.
+        """
         return any(server.failing_over for server in self._topology.servers())
 
     @property
@@ -102,7 +109,10 @@ class Spill:
 
     @property
     def refusing(self) -> bool:
-        """Whether Redis is full, or a large backlog of this service may not grow."""
+        """Whether some or all writes to Redis are being refused.
+
+        Either Redis is full, or one of this service's backlogs has used up its share of the memory.
+        """
         return bool(self.write_problem)
 
     @property
@@ -112,43 +122,43 @@ class Spill:
 
     @property
     def warnings(self) -> Mapping[str, str]:
-        """The problems of the servers that refuse no writes yet, by reason."""
+        """Warning messages, by reason, about Redis server problems that do not block writes yet."""
         return self._watch.warnings
 
     def refusal(self, owner: str) -> str:
-        """Return why an owner's writes have been refused, or "" once they are worth another attempt."""
+        """Return why Redis currently refuses writes to one backlog, or "" if a write may be tried."""
         owned = self._spools.get(owner) or self._timetables.get(owner)
         return self._health.refusal or (self._share.refusal(owned.lease_holder.keys) if owned else "")
 
     def memory_by_owner(self) -> dict[str, int]:
-        """Return the approximate bytes of Redis' memory that each loaded owner takes."""
-        return {each.owner: each.memory for each in self._loaded()}
+        """Return the approximate bytes of Redis memory that each loaded backlog takes, by its owner's name."""
+        return {owned.owner: owned.memory for owned in self._loaded()}
 
     @property
     def packable_bytes(self) -> int:
-        """The most that a compaction could pack in one spool."""
-        return max((each.packable_bytes for each in self._packable() if isinstance(each, Spool)), default=0)
+        """The largest number of bytes that a compaction job could compress in any single Redis queue."""
+        return max((owned.packable_bytes for owned in self._packable() if isinstance(owned, Spool)), default=0)
 
     @property
     def usage(self) -> SpillUsage:
-        """How full Redis is, and what packing can do for this service's backlogs."""
+        """Redis' memory use, with the bytes of this service's backlogs that compression has saved or can shrink."""
         backlogs = self._packable()
-        states = [each.packing_state for each in backlogs]
-        tables = [each for each in backlogs if isinstance(each, Timetable)]
+        states = [backlog.packing_state for backlog in backlogs]
+        tables = [backlog for backlog in backlogs if isinstance(backlog, Timetable)]
         limited = [
-            limited_usage(each.memory_limit(), each.memory, each.packable_bytes)
-            for each in tables
-            if each.memory_limit()
+            limited_usage(table.memory_limit(), table.memory, table.packable_bytes)
+            for table in tables
+            if table.memory_limit()
         ]
         return combined_usage([self._fill.reading, *limited])._replace(
-            packable_bytes=sum(each.packable for each in states),
-            saved_bytes=sum(each.saved for each in states),
-            subscription_bytes=max((each.packable_bytes for each in tables), default=0),
+            packable_bytes=sum(state.packable for state in states),
+            saved_bytes=sum(state.saved for state in states),
+            subscription_bytes=max((table.packable_bytes for table in tables), default=0),
         )
 
     @property
     def problem(self) -> str:
-        """The reason Redis is unusable, or "" if it is usable."""
+        """The reason why Redis is currently unusable, or "" if it is usable."""
         servers = self._topology.servers()
         if not servers:
             return self._health.problem
@@ -169,7 +179,10 @@ class Spill:
             predecessor.authenticate(url)
 
     def on_lease_lost(self, listener: Callable[[], None]) -> None:
-        """Call a listener after each verification that leaves an owner in need of another `load`."""
+        """Register a listener that is called when a periodic check finds that a backlog's lease is lost.
+
+        That backlog must then be loaded again.
+        """
         self._lease_listeners.append(listener)
 
     def on_filling(self, listener: Callable[[], None]) -> None:
@@ -191,7 +204,10 @@ class Spill:
             await self._health.change()
 
     def spool(self, owner: str, settings: SpoolSettings | None = None) -> Spool:
-        """Return the spool of an owner, creating it on first use. `settings` replaces its settings."""
+        """Return the Redis queue for the receiver named `owner`, such as a peer, creating it on first use.
+
+        If `settings` is given, it replaces the queue's current settings.
+        """
         spool = self._spools.get(owner)
         if spool is None:
             lease_holder = self._new_lease_holder(owner)
@@ -202,18 +218,24 @@ class Spill:
         return spool
 
     def timetable(self, owner: str) -> Timetable:
-        """Return the timetable of an owner, creating it on first use. The owner must not also have a spool."""
+        """Return the Redis schedule named `owner`, creating it on first use.
+
+        A schedule stores values in the order of their due times. The same name must not also be used for a Redis queue.
+        """
         if owner not in self._timetables:
             self._timetables[owner] = Timetable(owner, self._new_lease_holder(owner), self)
         return self._timetables[owner]
 
     async def peek(self, owner: str) -> list[bytes]:
-        """Return all values of an owner's timetable, in no order, without its lease. Raises `SpillError`."""
+        """Return all values stored in the Redis schedule named `owner`, in no particular order.
+
+        This does not acquire the schedule's lease. Raises `SpillError`.
+        """
         key = OwnerKeys(self._service, self._uid, owner).values
         return list(await self._run(key, ("HVALS", key)))
 
     async def owners(self) -> list[str]:
-        """Return all owners that may have data in Redis.
+        """Return the names of all owners, such as peers or recipients, that may have a backlog in Redis.
 
         Raises `SpillUnavailableError` or `SpillCheckError`.
         """
@@ -221,20 +243,21 @@ class Spill:
         return sorted(map(decode_owner, members))
 
     async def predecessors(self) -> list["Spill"]:
-        """Return a client for each other UID of this name that still has owners. They close with this client.
+        """Return clients for the data that earlier incarnations of this resource have left in Redis.
 
-        Raises `SpillUnavailableError` and `SpillCheckError`.
+        An earlier incarnation is a resource with the same name and another UID. The returned clients are closed when
+        this one is. Raises `SpillUnavailableError` and `SpillCheckError`.
         """
         members = await self._run(self._lineage, ("SMEMBERS", self._lineage)) if self._lineage else []
         for uid in {member.decode() for member in members} - {self._uid, *self._predecessors}:
             registry = registry_key(self._service, uid)
             if await self._run(registry, ("EXISTS", registry)):
-                # Another holder name: a copied data directory must not take the leases of its running original.
+                # Use another holder name: a copied data directory must not take the leases of its running original.
                 settings = replace(self._settings, holder="", is_service=False)
                 client = self._predecessors[uid] = Spill(settings, self._service, uid)
                 client.label, client._share = self.label, self._share
                 client.losses, client._lease_listeners = self.losses, self._lease_listeners
-                # It lists its UID there while it holds a lease.
+                # The predecessor lists its UID among the adopted ones while it holds a lease.
                 client._lineage = self._adopted
             else:
                 await self._run(self._lineage, ("SREM", self._lineage, uid))
@@ -242,11 +265,12 @@ class Spill:
         return list(self._predecessors.values())
 
     async def verify(self) -> None:
-        """Check every loaded owner against Redis, and void the lease of those that lost data.
+        """Check whether Redis has lost data of any loaded backlog, and if so invalidate that backlog's lease.
 
-        Runs periodically, so that idle owners are covered. Raises `SpillError` if the registry cannot be checked.
+        This runs periodically, so that losses are also noticed in idle backlogs. Raises `SpillError` if the Redis set
+        that lists the backlogs cannot be checked.
         """
-        held = [each for each in self._owned() if not each.lease_holder.expired]
+        held = [owned for owned in self._owned() if not owned.lease_holder.expired]
         await asyncio.gather(*map(_verify, held))
         if self.available and any(
             lease_holder.unreleased and lease_holder.expired for lease_holder in self._lease_holders()
@@ -257,9 +281,9 @@ class Spill:
             return
         await self._record_uid()
         registered = set(await self.owners())
-        for each in held:
-            if each.owner not in registered and not each.lease_holder.expired:
-                await self.register(each.owner)
+        for owned in held:
+            if owned.owner not in registered and not owned.lease_holder.expired:
+                await self.register(owned.owner)
 
     async def _verify_periodically(self) -> None:
         while True:
@@ -269,38 +293,48 @@ class Spill:
 
     async def close(self) -> None:
         """Close all connections. This releases no leases; see `Spool.release`."""
-        await asyncio.gather(*(each.close() for each in self._predecessors.values()))
+        await asyncio.gather(*(client.close() for client in self._predecessors.values()))
         await self._supervisor.close()
         await self._renewer.close()
         await self._health.close()
         await self._topology.close()
 
     async def register(self, owner: str) -> None:
-        """Add an owner to the registry."""
+        """Add a backlog's owner to the Redis set that lists this service's backlogs."""
         await self._record_uid()
         await self._run(self._registry, scripts.REGISTER.call([self._registry], [registry_member(owner)]))
 
     async def unregister(self, owner: str) -> None:
-        """Remove an owner from the registry, and forget its spool or timetable."""
+        """Remove a backlog's owner from the Redis set that lists the backlogs, and forget its queue or schedule."""
         await self._run(self._registry, ("SREM", self._registry, registry_member(owner)))
         self._spools.pop(owner, None)
         self._timetables.pop(owner, None)
 
     async def leave(self) -> None:
-        """Stop counting as a user of Redis, because the service no longer exists."""
+        """Remove this service from the list of services that share this Redis.
+
+        Call this when the service has been deleted.
+        """
         await self._run(USERS_KEY, ("HDEL", USERS_KEY, user_field(self._service, self._uid)))
         await self._run(self._adopted, ("UNLINK", self._adopted))
 
     def admit(self, keys: OwnerKeys, size: Callable[[], int], nbytes: int) -> AbstractAsyncContextManager[None]:
-        """Let the block add `nbytes` to an owner's memory, which `size` returns. Raises `SpillError`."""
+        """Return a context manager that permits a write of `nbytes` to a backlog, if Redis has room for it.
+
+        `size` returns the backlog's current size in bytes. Raises `SpillError`, for example if a shared Redis must keep
+        its remaining memory for smaller backlogs.
+        """
         return self._share.admit(keys, size, nbytes)
 
     def refused(self, error: SpillFullError) -> None:
         """Record that Redis refused a write because it is full."""
-        self._health.full(error, self._topology, lambda: [each.keys.meta for each in self._lease_holders()])
+        self._health.full(error, self._topology, lambda: [holder.keys.meta for holder in self._lease_holders()])
 
     async def joined(self, server: RedisServer, session: RedisSession) -> None:
-        """Handle a new session: void the leases granted by another server process, and notify listeners."""
+        """Handle a new connection to a Redis server, and tell the listeners that the server is available.
+
+        If the server was restarted or replaced, the leases that its previous process granted become invalid.
+        """
         voided = [
             lease_holder for lease_holder in self._lease_holders() if self._is_void(lease_holder, server, session)
         ]
@@ -315,7 +349,7 @@ class Spill:
         self._health.up(server)
 
     def left(self, server: RedisServer | None, error: SpillError) -> None:
-        """Handle a session that ended or could not be opened."""
+        """Record that a Redis server is unavailable, because its connection ended or could not be opened."""
         self._health.down(server, error)
 
     def _is_void(self, lease_holder: LeaseHolder, server: RedisServer, session: RedisSession) -> bool:
@@ -331,18 +365,22 @@ class Spill:
 
     def _loaded(self) -> list[Spool | Timetable]:
         clients = (self, *self._predecessors.values())
-        return [each for client in clients for each in client._owned() if each.lease_holder.unreleased]
+        return [owned for client in clients for owned in client._owned() if owned.lease_holder.unreleased]
 
     def _packable(self) -> list[Spool | Timetable]:
-        """Return the owners that a compaction packs. It needs their leases, and skips the spools of predecessors."""
+        """Return the Redis queues and schedules that a compaction job may compress.
+
+        This service must hold their leases. Queues that it took over from an earlier resource of the same name are left
+        out.
+        """
         adopted = [table for client in self._predecessors.values() for table in client._timetables.values()]
-        return [each for each in (*self._owned(), *adopted) if not each.lease_holder.expired]
+        return [owned for owned in (*self._owned(), *adopted) if not owned.lease_holder.expired]
 
     def _measure(self) -> dict[OwnerKeys, int]:
-        return {each.lease_holder.keys: each.memory for each in self._loaded()}
+        return {owned.lease_holder.keys: owned.memory for owned in self._loaded()}
 
     def _lease_holders(self) -> Iterable[LeaseHolder]:
-        return [each.lease_holder for each in self._owned()]
+        return [owned.lease_holder for owned in self._owned()]
 
     def _new_lease_holder(self, owner: str) -> LeaseHolder:
         return LeaseHolder(OwnerKeys(self._service, self._uid, owner), self._router, self._settings, self.metrics)

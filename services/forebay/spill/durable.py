@@ -1,29 +1,32 @@
-"""Handles that report when appended entries have reached Redis' disk."""
+"""Lets a caller wait until the entries that it has appended to Redis are on Redis' disk."""
 
 import asyncio
 from copy import copy
 
 
 class SyncRound:
-    """The appends that one WAITAOF covers."""
+    """A group of writes to Redis that wait for the same disk sync. One WAITAOF command confirms all of them."""
 
     def __init__(self, run_id: str) -> None:
         self.run_id = run_id
-        """The server process that accepted the appends. No other process can confirm them."""
+        """The run ID (process identity) of the Redis server that accepted these writes.
+
+        Only that same process can confirm that they are on disk.
+        """
         self.markers: set[str] = set()
         self.failed: dict[str, Exception] = {}
         self.over = asyncio.Event()
 
     def fail(self, error: Exception) -> None:
-        """Complete the round without confirming any append."""
+        """Report `error` to everyone who waits for this group of appends to reach the disk."""
         self.failed = dict.fromkeys(self.markers, error)
         self.over.set()
 
 
 class Durable:
-    """A handle that completes when appended entries are on Redis' disk.
+    """A handle for waiting until Redis has saved appended entries to its disk.
 
-    Many appends share one `SyncRound`, so a handle needs no task of its own.
+    It is cheap and has no task of its own, because many handles wait for the same WAITAOF command (a `SyncRound`).
     """
 
     __slots__ = ("_marker", "_round")
@@ -38,9 +41,10 @@ class Durable:
         return self._round is None or self._round.over.is_set()
 
     async def wait(self) -> None:
-        """Wait until the entries are on disk. During an outage, wait for the same server process to return.
+        """Wait until Redis has saved the entries to disk. If Redis is unreachable, keep waiting.
 
-        Raises `SpillUnavailableError` if Redis was restarted first; append the entries again.
+        Raises `SpillUnavailableError` if Redis restarts before confirming them. The entries may then be lost, and must
+        be appended again.
         """
         if self._round is None:
             return

@@ -4,7 +4,7 @@ from forebay.runtime import ForebayError
 from forebay.spill.durable import Durable
 
 RELOAD_REMEDY = "try again once the service has loaded its data from Redis"
-"""Ends the message of a `LeaseLostError`, which a service passes on to its callers."""
+"""The advice at the end of a `LeaseLostError` message, which a service passes on to its callers."""
 
 
 class SpillError(ForebayError):
@@ -33,9 +33,10 @@ class SpillUnavailableError(SpillError):
 
 
 class SpillFullError(SpillError):
-    """Redis has reached its memory limit or cannot write its append-only file.
+    """Redis refused a write, because it has reached its memory limit or cannot write its append-only file.
 
-    Only the first `appended` entries were stored. `durable` completes when they are on disk.
+    The write may have been partly applied. `appended` is the number of entries that were stored before the error, and
+    `durable` is the handle for waiting until those are on disk.
     """
 
     def __init__(self, message: str, appended: int = 0, durable: Durable | None = None) -> None:
@@ -45,7 +46,10 @@ class SpillFullError(SpillError):
 
 
 class SpillReserveError(SpillFullError):
-    """A large backlog may not use the memory that a shared Redis keeps for small ones. Other backlogs can grow."""
+    """A large backlog may not grow, because a Redis that several services share is nearly full.
+
+    The remaining memory is kept for small backlogs, which can still grow.
+    """
 
 
 class SpillDiskError(SpillFullError):
@@ -53,7 +57,7 @@ class SpillDiskError(SpillFullError):
 
 
 class SpillAnswerError(SpillError):
-    """Redis returned an unexpected reply, e.g. for a key of the wrong type or for damaged spool metadata."""
+    """Redis returned an unexpected reply. For example, a key has the wrong type, or a queue's metadata is damaged."""
 
 
 class SpillHeldError(SpillError):
@@ -61,7 +65,11 @@ class SpillHeldError(SpillError):
 
 
 class LeaseLostError(SpillError):
-    """The lease expired, has another holder, or was voided by a restart or data loss. Load the spool again."""
+    """This process no longer holds the exclusive lease on a backlog in Redis.
+
+    The lease has expired, was taken by another process, or became invalid because Redis restarted or lost data. Call
+    `load` to acquire it again.
+    """
 
 
 def is_out_of_memory(error: SpillError) -> bool:

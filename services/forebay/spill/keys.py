@@ -1,4 +1,4 @@
-"""Redis key names. All keys of one owner share a hash tag, and therefore a Redis Cluster slot."""
+"""Redis key names. All keys of one backlog share a hash tag, and therefore a Redis Cluster slot."""
 
 from enum import StrEnum
 from typing import Literal
@@ -7,19 +7,26 @@ from urllib.parse import quote, unquote
 from redis.crc import key_slot
 
 Reason = Literal["limit-age", "limit-bytes", "duplicate"]
-"""The reason an entry is dropped."""
+"""The reason that an entry was dropped from a Redis queue: an age limit, a size limit or a duplicate."""
 USERS_KEY = "forebay:{spill}:users"
-"""A hash of the services that use this Redis, each with the time until which it counts."""
+"""The key of the Redis hash that lists the services which use this Redis.
+
+Each field names a service, and its value is the time at which that service's registration expires.
+"""
 SUBSCRIPTION = "subscription"
-"""The second part of the name of an owner that is a ConduitNode's durable subscription."""
+"""The word in a backlog owner's name that identifies it as a durable subscription of a ConduitNode.
+
+It is the second part of that name.
+"""
 
 
 class Kind(StrEnum):
-    """The kinds of stream in a spool. Each value is the letter used in key names.
+    """The kinds of Redis stream that make up one queue. Each value is the letter used in the streams' keys.
 
-    New entries go to the backlog, and entries to retry later to the deferred queue. Both are lists of segments
-    (streams). To be read, the oldest segment is renamed to the resend stream. Undeliverable entries go to the
-    dead-letter stream.
+    - BACKLOG: new entries. They are stored in a list of streams, called segments.
+    - DEFERRED: entries to retry later, also stored in a list of segments.
+    - RESEND: the stream that is being read. The oldest segment is renamed to become this stream.
+    - DEAD: entries that could not be delivered (dead letters).
     """
 
     BACKLOG = "B"
@@ -29,7 +36,7 @@ class Kind(StrEnum):
 
 
 class OwnerKeys:
-    """The keys of one owner, all with the prefix `forebay:{<service>/<uid>/<owner>}:`."""
+    """The Redis keys of one backlog, all with the prefix `forebay:{<service>/<uid>/<owner>}:`."""
 
     def __init__(self, service: str, uid: str, owner: str) -> None:
         tag = f"{service}/{uid}/{quote(owner, safe='')}"
@@ -43,45 +50,58 @@ class OwnerKeys:
         self.values = f"{self.prefix}V"
 
     def stream(self, kind: Kind, segment: int) -> str:
-        """Return the key of a backlog or deferred segment."""
+        """Return the key of one of the queue's Redis streams of backlog or deferred entries.
+
+        `segment` is the stream's number.
+        """
         return f"{self.prefix}{kind}:{segment}"
 
     def dropped_stream(self, number: int) -> str:
-        """Return the key of a stream of entries that a compaction dropped."""
+        """Return the key of a Redis stream in which a compaction leaves the entries that it has dropped."""
         return f"{self.prefix}L:{number}"
 
     def temporary(self, run: str, number: int) -> str:
-        """Return the key of a compaction's staging stream."""
+        """Return the key of a temporary Redis stream to which a compaction writes its output.
+
+        `run` identifies the writer, and `number` counts its streams.
+        """
         return f"{self.prefix}C:{run}:{number}"
 
 
 def registry_key(service: str, uid: str) -> str:
-    """Return the key of the set of a service's owners."""
+    """Return the key of the Redis set that lists the owners (such as peers) of a service's backlogs."""
     return f"forebay:{{{service}/{uid}}}:owners"
 
 
 def user_field(service: str, uid: str) -> str:
-    """Return a service's field in the hash of users."""
+    """Return a service's field in the Redis hash that lists the services which use this Redis."""
     return f"{service}/{uid}"
 
 
 def lineage_key(service: str, name: str) -> str:
-    """Return the key of the set of all UIDs that a resource of this name has had."""
+    """Return the key of the Redis set that lists the UIDs of all resources that have had this name.
+
+    A resource that was deleted and recreated uses it to find its earlier data.
+    """
     return f"forebay:{{{service}/{quote(name, safe='')}}}:uids"
 
 
 def adopted_key(service: str, uid: str) -> str:
-    """Return the key of the set of earlier UIDs whose data a service has adopted. A job knows no resource names."""
+    """Return the key of the Redis set that lists the earlier UIDs whose backlogs a service has taken over.
+
+    A resource gets a new UID when it is recreated. Compaction jobs know only its current UID and not its name, so they
+    need this set to find the older backlogs.
+    """
     return f"forebay:{{{service}/{uid}}}:adopted"
 
 
 def registry_member(owner: str) -> str:
-    """Encode an owner's name for the registry."""
+    """Encode the name of a backlog's owner for the Redis set that lists a service's backlogs."""
     return quote(owner, safe="")
 
 
 def decode_owner(member: bytes) -> str:
-    """Decode an owner's name from the registry."""
+    """Decode the name of a backlog's owner from the Redis set that lists a service's backlogs."""
     return unquote(member.decode())
 
 
@@ -91,5 +111,5 @@ def hash_slot(key: str) -> int:
 
 
 def start_after(entry_id: bytes | None) -> bytes:
-    """Return the start of an XRANGE that reads the entries after an ID, or all of them if there is none."""
+    """Return the XRANGE start argument for reading the entries after `entry_id`, or all entries without an ID."""
     return b"(" + entry_id if entry_id else b"-"

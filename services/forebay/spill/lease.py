@@ -1,4 +1,4 @@
-"""Exclusive leases on spools and timetables: acquiring, renewing and releasing them."""
+"""Exclusive leases on the queues and schedules in Redis: acquiring, renewing and releasing them."""
 
 import asyncio
 import secrets
@@ -31,29 +31,39 @@ UNAVAILABLE = (SpillUnavailableError, SpillCheckError)
 
 @dataclass(slots=True)
 class Lease:
-    """A granted lease, valid for `ttl` seconds from `renewed`.
+    """An exclusive lease on one backlog in Redis, valid for `ttl` seconds after the time `renewed`.
 
-    Redis starts counting later than the holder does, so the lease always expires first for the holder.
+    The holder counts that time from sending the renewal, and Redis from receiving it. The holder therefore considers
+    the lease expired before Redis can grant it to another process.
     """
 
     token: bytes
-    """Counter, nonce and run ID. Every script that writes compares it."""
+    """The unique ID of this lease, made of a counter, a random value and the Redis server's run ID.
+
+    The Lua scripts with which the holder changes the backlog first check that this is still the current lease.
+    """
     run_id: str
-    """The server process that granted the lease. The lease is void on any other."""
+    """The run ID of the Redis process that granted the lease. The lease is invalid after a restart or failover."""
     renewed: float
     """Event loop time at which the last successful renewal was sent."""
     ttl: float
     writes: int = 0
-    """Writes to the owner's keys that Redis has acknowledged. A lower count in Redis reveals a rollback."""
+    """Number of writes to the backlog that Redis has acknowledged.
+
+    Redis keeps the same count. If its count is later found to be lower, Redis has lost recent writes.
+    """
 
     @property
     def number(self) -> int:
-        """Sequence number among all leases of the owner."""
+        """The number of this lease. The leases on one backlog are numbered in the order in which they are granted."""
         return int(self.token.partition(b":")[0])
 
     @property
     def claim(self) -> bytes:
-        """The first argument of every script that needs the lease."""
+        """The lease's ID and its number of writes so far, encoded as one argument for a Lua script.
+
+        Every script that requires the lease gets this as its first argument.
+        """
         return b"%s %d" % (self.token, self.writes)
 
     def expired(self, now: float) -> bool:
@@ -62,12 +72,18 @@ class Lease:
 
 
 def new_nonce() -> str:
-    """Return a random ID that distinguishes two holders even if Redis lost the lease counter."""
+    """Return a random ID for a process that acquires leases.
+
+    It keeps the leases of two processes distinct even if Redis loses its lease counter and reuses a number.
+    """
     return secrets.token_hex(8)
 
 
 class LeaseHolder:
-    """Holds the exclusive lease of one owner. Only the holder may drain or modify the owner's streams."""
+    """Acquires and holds the exclusive lease on one backlog in Redis.
+
+    A service must hold the lease to consume or change the backlog. A compaction job needs no lease.
+    """
 
     def __init__(self, keys: OwnerKeys, router: SlotRouter, settings: SpillSettings, metrics: SpillMetrics) -> None:
         self.keys = keys
@@ -75,39 +91,51 @@ class LeaseHolder:
         self._ttl = settings.lease_ttl
         self._metrics = metrics
         self.result: BatchResult | None = None
-        """The last result of `run`."""
+        """The Redis replies to the latest commands sent with `run`, and the server that returned them."""
         self.generation = 0
-        """Generation of the segment list at the last renewal; 0 before the first."""
+        """The version number of the queue's list of streams, as Redis reported it at the last lease renewal.
+
+        It is 0 before the first renewal.
+        """
         self._nonce = settings.holder or new_nonce()
         self.epoch = 0
-        """Incremented whenever the keys may differ from what this process wrote, after a loss or another holder."""
+        """A counter that increases whenever the backlog in Redis may have changed unexpectedly.
+
+        That is the case if Redis has lost data, or if another process has held the backlog's lease.
+        """
         self._lease: Lease | None = None
         self._latest: Lease | None = None
 
     @property
     def unreleased(self) -> bool:
-        """Whether a lease was acquired and not released, even if it has been lost since."""
+        """Whether this process has acquired the backlog's lease and has not released it.
+
+        This stays true if the lease expires or is lost.
+        """
         return self._latest is not None
 
     @property
     def run_id(self) -> str | None:
-        """The server process that granted the lease; None without a lease."""
+        """The run ID of the Redis process that granted the lease, or None if no lease is held."""
         return self._lease.run_id if self._lease else None
 
     @property
     def expired(self) -> bool:
-        """Whether the lease is missing or may have expired."""
+        """Whether this process has no lease on the backlog, or has one that may have expired in Redis."""
         return self._lease is None or self._lease.expired(asyncio.get_running_loop().time())
 
     @property
     def token(self) -> bytes:
-        """The lease argument for scripts. Raises `LeaseLostError` if the lease is missing or may have expired."""
+        """The argument that a Lua script checks to verify that this process holds the lease on the backlog.
+
+        Raises `LeaseLostError` if no lease is held, or if it may have expired.
+        """
         return self.require().claim
 
     async def acquire(self) -> Sequence[bytes]:
-        """Acquire the lease, waiting for another holder's lease to expire, and return the fields of `meta`.
+        """Acquire the exclusive lease on the backlog, and return the backlog's metadata hash from Redis.
 
-        Raises `SpillUnavailableError` or `SpillCheckError`.
+        If another process holds the lease, wait until it is free. Raises `SpillUnavailableError` or `SpillCheckError`.
         """
         loop = asyncio.get_running_loop()
         while True:
@@ -128,7 +156,10 @@ class LeaseHolder:
         self.generation = 0
 
     def confirm(self, meta: Sequence[bytes]) -> None:
-        """Check the fields of `meta` as the scripts do. Raises `LeaseLostError`."""
+        """Check that this process still holds the backlog's lease, and that Redis has lost none of its writes.
+
+        `meta` is the backlog's metadata hash, as read from Redis. Raises `LeaseLostError` if the check fails.
+        """
         lease, fields = self.require(), hash_fields(meta)
         writes = int(fields.get(b"writes", 0))
         if fields.get(b"lease") != lease.token or writes < lease.writes:
@@ -137,12 +168,15 @@ class LeaseHolder:
         lease.writes = writes
 
     def invalidate(self) -> None:
-        """Void the lease because data is missing, so that the service loads the owner again."""
+        """Give up the lease because Redis has lost data of this backlog.
+
+        This forces the service to load the backlog again, and increments `epoch` so that it notices the loss.
+        """
         self.epoch += 1
         self.void()
 
     async def run(self, commands: Sequence[Command], channel: Channel = Channel.WORK) -> BatchResult:
-        """Run commands on the server process that granted the lease.
+        """Run Redis commands for this backlog, on the same server process that granted its lease.
 
         Raises `LeaseLostError`, `SpillUnavailableError` or `SpillCheckError`.
         """
@@ -164,18 +198,18 @@ class LeaseHolder:
         return result
 
     async def release(self) -> None:
-        """Release the lease, so that the next holder need not wait."""
+        """Give up the backlog's lease, so that another process can acquire it without waiting for it to expire."""
         if self._lease is None:
             return
         check_replies(await self.run([scripts.RELEASE.call([self.keys.meta], [self.token])]))
         self.end()
 
     def end(self) -> None:
-        """Forget a lease that was released or purged."""
+        """Forget the lease after it was released on purpose, or deleted together with its backlog."""
         self._lease = self._latest = None
 
     def void(self) -> None:
-        """Forget a lease that was lost."""
+        """Record that this process has lost the backlog's lease, and stop using that lease."""
         if self._lease:
             self._metrics.leases_lost += 1
         self._lease = None
@@ -217,7 +251,10 @@ def _milliseconds(seconds: float) -> int:
 
 
 class LeaseRenewer:
-    """Renews all leases in the background, in one batch per server. A lease that is not renewed expires."""
+    """Periodically renews the leases that this process holds on backlogs in Redis, so they do not expire.
+
+    It sends one batch of commands to each Redis server.
+    """
 
     def __init__(
         self, topology: Topology, router: SlotRouter, holders: Callable[[], Iterable[LeaseHolder]], interval: float
@@ -264,7 +301,10 @@ class LeaseRenewer:
             await asyncio.gather(*(self._renew_alone(lease_holder, lease) for lease_holder, lease in moved))
 
     async def _renew_alone(self, lease_holder: LeaseHolder, lease: Lease) -> None:
-        """Renew a lease whose slot has moved to another server."""
+        """Renew one backlog's lease with its own command, following Redis Cluster redirections.
+
+        This is needed when the backlog's hash slot has moved to another server.
+        """
         with suppress(LeaseLostError, *UNAVAILABLE):
             sent = asyncio.get_running_loop().time()
             result = await self._router.run(lease_holder.keys.slot, [lease_holder.renewal(lease)], run_id=lease.run_id)

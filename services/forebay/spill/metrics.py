@@ -16,56 +16,69 @@ class SpillMetrics:
     """Totals since the client started. The service exports them as metrics."""
 
     appended: int = 0
-    """Entries appended to the backlog, the deferred queue or the dead letters."""
+    """Number of entries appended to Redis, whether as backlog, for a later retry, or as dead letters."""
     appended_bytes: int = 0
     read: int = 0
-    """Entries read from the resend stream, including rereads."""
+    """Number of entries read from Redis for delivery, including rereads."""
     acked: int = 0
-    """Entries that the checkpoint has passed."""
+    """Number of queue entries that were acknowledged.
+
+    An entry is counted once the read position saved in Redis has passed it.
+    """
     deferred: int = 0
-    """Entries moved from the resend stream to the deferred queue."""
+    """Number of entries that were read for delivery and then moved to the deferred (retry) queue."""
     dead_lettered: int = 0
-    """Entries moved from the resend stream to the dead letters."""
+    """Number of entries that were read for delivery and then moved to the dead letters."""
     replayed: int = 0
     """Dead letters moved back into a backlog."""
     dropped_bytes: int = 0
-    """Entries dropped because of the size limit."""
+    """Number of entries (not bytes) that were dropped because their queue exceeded its size limit."""
     dropped_age: int = 0
-    """Entries dropped because of the age limit."""
+    """Number of entries that were dropped because they exceeded their queue's age limit."""
     batches: int = 0
-    """Pipelines sent."""
+    """Number of command pipelines sent to Redis."""
     script_seconds: float = 0.0
-    """Time spent waiting for the replies to those pipelines."""
+    """Seconds spent waiting for the replies to command pipelines."""
     reconnects: int = 0
-    """Connections made after the first."""
+    """Number of connections made after the first."""
     leases_lost: int = 0
 
 
 REPORT_SECONDS = 900.0
-"""Seconds for which a loss stays in the service's status."""
+"""Seconds for which the service's status keeps reporting that Redis has lost data."""
 
 log = structlog.stdlib.get_logger(__name__)
 
 
 class LossTracker:
-    """The losses that one client has detected since it started."""
+    """Counts how often Redis has lost backlog data since this client started, and how many entries.
+
+    It reports the losses in the log, the metrics and the service's status.
+    """
 
     def __init__(self, now: Callable[[], float] = time.monotonic) -> None:
         self.events = 0
         self.entries = 0
-        """A lower bound: a rollback can hide missing entries behind those that it brings back."""
+        """Number of entries that Redis is known to have lost.
+
+        The true number may be higher. When Redis returns to an earlier state, entries that were already deleted
+        reappear, and hide the same number of lost ones.
+        """
         self._now = now
         self._until = float("-inf")
 
     def record(self, owner: str, entries: int) -> None:
-        """Count and log a loss in the keys of one owner."""
+        """Count and log that Redis has lost `entries` entries of one backlog."""
         self.events += 1
         self.entries += entries
         self._until = self._now() + REPORT_SECONDS
         log.warning("Redis lost data", owner=owner, missing_entries=entries)
 
     def degradations(self, consequence: str) -> list[Degradation]:
-        """Return a degradation if there was a recent loss. `consequence` says what it means for the service."""
+        """Return a status entry that reports a recent data loss in Redis, or an empty list.
+
+        `consequence` is the text that says what the loss means for the service.
+        """
         if self._now() >= self._until:
             return []
         loss = f"Redis lost data (at least {Count(self.entries, 'entry', 'entries')} since the service started)"

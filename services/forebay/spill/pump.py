@@ -1,9 +1,9 @@
-"""The background loop that moves data between a service's in-memory queues and their spools, retrying on errors.
+"""The background loop that moves data between a service's in-memory queues and Redis.
 
-- A pass serves only the queues that have asked for it, so that idle backlogs cost the busy ones nothing.
-- While Redis is unusable, all queues apply backpressure, and the loop pauses between attempts.
-- A write that is refused for lack of memory affects only its queue, since a smaller one may still fit. That queue
-  pauses only its writes: reading is what frees the memory.
+- Each iteration handles only the queues that have requested a transfer, so idle queues do not slow down busy ones.
+- While Redis is unusable, all queues apply backpressure, and the loop retries after a delay.
+- If Redis refuses a write for lack of memory, only that queue is affected, because a smaller write from another queue
+  may still fit. The affected queue stops writing but keeps reading, because reading frees memory in Redis.
 """
 
 import asyncio
@@ -27,16 +27,16 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class PumpedQueue(Protocol):
-    """A queue that overflows to a spool."""
+    """An in-memory queue that overflows to Redis."""
 
     def succeeded(self) -> None:
-        """Record that the last transfer succeeded."""
+        """Tell the queue that its latest reads from Redis and writes to Redis succeeded."""
 
     def failed(self) -> None:
-        """Record that Redis is unusable, so that the queue applies backpressure."""
+        """Tell the queue that Redis is unusable, so that it applies backpressure instead of overflowing to Redis."""
 
     def lost(self) -> None:
-        """Record that the lease was lost, so that the spool is loaded again."""
+        """Tell the queue that it has lost the lease on its data in Redis, and must load that data again."""
 
 
 Q = TypeVar("Q", bound=PumpedQueue)
@@ -44,12 +44,16 @@ T = TypeVar("T")
 
 
 class SpillPump(ABC, Generic[Q]):
-    """Serves the queues that are woken, in turn. Subclasses own the queues and decide what a restart does."""
+    """Transfers data between a service's in-memory queues and Redis, one queue at a time.
+
+    A queue is handled when it requests a transfer. Subclasses supply the queues, and decide how to react when Redis has
+    restarted.
+    """
 
     unavailable_event: ClassVar[str]
-    """Logged once at the start of each outage."""
+    """The message that is logged once at the start of each outage."""
     close_failed_event: ClassVar[str]
-    """Logged if the queues cannot be closed at shutdown."""
+    """The log message for a failure to flush or delete the queues' data in Redis at shutdown."""
 
     def __init__(self, spill: Spill, clock: Clock) -> None:
         self.losses = spill.losses
@@ -57,13 +61,13 @@ class SpillPump(ABC, Generic[Q]):
         self._clock = clock
         self._work = asyncio.Event()
         self._due: dict[Q, None] = {}
-        """The queues of the next pass, in the order in which they were woken."""
+        """The queues that have asked for a transfer to or from Redis, in the order in which they asked."""
         self._all_due = False
         self._problem = ""
         self._refusals: dict[Q, str] = {}
         """The error of each queue whose last write was refused."""
         self._paused: set[Q] = set()
-        """The queues that do not write until `_resuming` ends."""
+        """The queues whose last write was refused, and that wait for a retry delay before writing again."""
         self._resuming: asyncio.Task[None] | None = None
         spill.on_lease_lost(self.wake)
 
@@ -73,7 +77,7 @@ class SpillPump(ABC, Generic[Q]):
         return self._spill.problem or self._problem or next(iter(self._refusals.values()), "")
 
     def wake(self) -> None:
-        """Schedule a pass over all queues."""
+        """Make the background loop run the pending Redis reads and writes of every queue."""
         self._all_due = True
         self._work.set()
 
@@ -82,7 +86,7 @@ class SpillPump(ABC, Generic[Q]):
         self._work.set()
 
     async def run(self) -> NoReturn:
-        """Serve the queues until cancelled."""
+        """Move data between the in-memory queues and Redis whenever a queue needs it, until cancelled."""
         try:
             await self._serve()
         finally:
@@ -119,18 +123,27 @@ class SpillPump(ABC, Generic[Q]):
 
     @abstractmethod
     def _queues(self) -> Collection[Q]:
-        """Return the current queues, as a collection with fast membership tests."""
+        """Return the in-memory queues that currently overflow to Redis through this pump.
+
+        The collection must support a fast `in` test.
+        """
 
     @abstractmethod
     async def _transfer(self, queue: Q, *, write: bool) -> None:
-        """Do one queue's pending reads and, with `write`, writes. Remove it if it is finished. Raises `SpillError`."""
+        """Do one queue's pending reads from Redis and, if `write` is set, its pending writes.
+
+        Remove the queue if it is finished. Raises `SpillError`.
+        """
 
     @abstractmethod
     async def _close_queue(self, queue: Q) -> None:
-        """Flush or purge one queue at shutdown. Raises `SpillError`."""
+        """Close one queue at shutdown, by either saving its contents to Redis or deleting its data there.
+
+        Raises `SpillError`.
+        """
 
     def _needs_redis(self) -> bool:
-        """Return whether the next pass has to wait for Redis to become available."""
+        """Return whether the loop must wait for Redis to be available before it handles the queues again."""
         return True
 
     def _lease_lost(self, queue: Q) -> None:

@@ -11,11 +11,13 @@ from forebay.spill.spool.spool import Spool
 
 
 async def purge(spill: Spill, wait: float) -> AsyncIterator[Depth]:
-    """Acquire the lease of every registered owner, then delete each and yield the amount that it had.
+    """Delete all Redis backlogs of a service, and yield the entry count and size of each deleted backlog.
 
-    Nothing is deleted until all leases are held, so a running service loses nothing. An interrupted purge can be
-    repeated. Raises `SpillHeldError` if a lease is still held after `wait` seconds, `SpillUnavailableError` or
-    `SpillCheckError`.
+    The exclusive leases on all backlogs are acquired before anything is deleted, so a service that is still running
+    loses nothing. If the purge is interrupted, it can be run again.
+
+    Raises `SpillHeldError` if another process still holds a lease after `wait` seconds, and otherwise
+    `SpillUnavailableError` or `SpillCheckError`.
     """
     spools = [spill.spool(owner) for owner in await spill.owners()]
     try:

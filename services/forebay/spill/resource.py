@@ -15,15 +15,19 @@ from forebay.spill.redis.connection import check_ca_bundle, check_key_pair
 from forebay.spill.settings import SpillSettings
 
 ManagedUrl = Callable[[Spill], str]
-"""Returns the URL of a managed Spill's server."""
+"""A function that returns the URL of the Redis server that Forebay runs for a managed Spill resource."""
 ReadSecret = Callable[[SecretReference, str], str]
-"""Returns the value of a reference; the second argument names the field, for errors."""
+"""A function that returns the value of a referenced Secret key.
+
+Its second argument is the name of the referring field, for error messages.
+"""
 
 
 def spill_url(spill: Spill, document: ConfigDocument, managed: ManagedUrl | None) -> str:
-    """Return the URL of a Spill, with its TLS and persistence settings as options.
+    """Return the Redis URL for a Spill resource, with its TLS and persistence settings as query options.
 
-    `managed` is None if this process cannot run a server. Raises `FieldError` if the URL is missing or invalid.
+    `managed` returns the URL of a Redis server that Forebay runs itself. It is None if this process cannot run one.
+    Raises `FieldError` if the URL is missing or invalid.
     """
 
     def read(reference: SecretReference, source: str) -> str:
@@ -33,7 +37,10 @@ def spill_url(spill: Spill, document: ConfigDocument, managed: ManagedUrl | None
 
 
 def resolve_url(spill: Spill, read: ReadSecret, managed: ManagedUrl | None) -> str:
-    """Return the URL like `spill_url`, reading Secrets through `read`."""
+    """Return the Redis URL of a Spill resource, with its TLS and persistence settings as URL options.
+
+    `read` supplies the values of the Secrets that the resource refers to.
+    """
     spec = spill.spec
     if spec.managed:
         if managed is None:
@@ -105,5 +112,9 @@ def placeholder_url(spill: Spill) -> str:
 
 
 def planned_url(managed: ManagedUrl | None) -> ManagedUrl | None:
-    """Return a stand-in for `managed`, which starts or reconfigures a server when it is called."""
+    """Return a version of the `managed` callback that has no side effects, or None if `managed` is None.
+
+    The real callback starts or reconfigures a Redis server and returns its URL. The replacement only returns a
+    placeholder URL.
+    """
     return None if managed is None else placeholder_url

@@ -1,4 +1,4 @@
-"""What every service that can use a Spill reports about it."""
+"""The base class of services that can store backlogs in Redis, which reports Redis' status for them."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
@@ -22,15 +22,18 @@ class SpillingService(BaseService[R, S]):
     """A service that keeps backlogs in a Spill."""
 
     outage_effect: ClassVar[str]
-    """What it means for this service that Redis is unusable."""
+    """The status text that explains the effect on this service when Redis is unusable."""
     loss_effect: ClassVar[str]
-    """What it means for this service that Redis has lost data."""
+    """The status text that explains the effect on this service when Redis has lost data."""
     rebuilds_backlogs: ClassVar[bool] = False
-    """Whether such a loss costs no message, and is therefore only a warning."""
+    """Whether the service can rebuild data that Redis has lost, so that a loss is only a warning."""
     _spill: SpillBinding
 
     async def start(self, tasks: Supervisor) -> None:
-        """Lock the data directory. Raises `SettingsError` if another process is using it."""
+        """Lock the data directory, and start the tasks that log Redis outages and warnings.
+
+        Raises `SettingsError` if another process is using the directory.
+        """
         await super().start(tasks)
         tasks.spawn("spill outage log", partial(log_degradations, self._spill_outage))
         tasks.spawn("spill warning log", partial(log_degradations, self._spill_risks, "at risk"))
@@ -40,15 +43,18 @@ class SpillingService(BaseService[R, S]):
         return self._spill.backlogs()
 
     def packable_bytes(self) -> int:
-        """Return the most that a compaction could pack in one backlog, other than a durable subscription."""
+        """Return the largest number of bytes that a compaction could compress in a single backlog of the service.
+
+        The backlogs of durable subscriptions are left out.
+        """
         return self._spill.packable_bytes
 
     def spill_usage(self) -> SpillUsage | None:
-        """Return the memory of the Spill."""
+        """Return the memory use of the Spill."""
         return self._spill.usage
 
     def warnings(self) -> Sequence[Degradation]:
-        """Report the problems of the Spill that impair nothing yet."""
+        """Return warnings about the service's Redis: problems that do not affect the service yet, but may."""
         return self._spill_warnings()
 
     def _backlog_problem(self) -> str:
@@ -56,7 +62,7 @@ class SpillingService(BaseService[R, S]):
         return ""
 
     def _backlog_warnings(self) -> Iterable[Degradation]:
-        """Return the warnings about the service's own limits on its backlogs."""
+        """Return status warnings about the limits that this service sets on its backlogs. The base class has none."""
         return ()
 
     def _spill_degradations(self) -> list[Degradation]:

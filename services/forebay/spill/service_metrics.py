@@ -9,7 +9,7 @@ from forebay.spill.client import Spill
 
 
 def spill_metrics(spill: Spill, warnings: Iterable[Degradation]) -> Iterator[Metric]:
-    """Yield a snapshot."""
+    """Yield the current metrics of a Spill client and its warnings."""
     totals = spill.metrics
     yield GaugeMetricFamily("forebay_spill_available", "1 if Redis is available.", int(spill.available))
     yield GaugeMetricFamily("forebay_spill_full", "1 if Redis is refusing new entries.", int(spill.refusing))
@@ -21,6 +21,6 @@ def spill_metrics(spill: Spill, warnings: Iterable[Degradation]) -> Iterator[Met
     )
     yield from spill.losses.collect()
     active = GaugeMetricFamily("forebay_spill_warning", "1 for each warning about the Spill.", labels=["reason"])
-    for reason in sorted({each.reason for each in warnings}):
+    for reason in sorted({warning.reason for warning in warnings}):
         active.add_metric([reason], 1)
     yield active

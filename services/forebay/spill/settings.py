@@ -30,11 +30,12 @@ class SpillSettings:
     url: str = field(repr=False)
     """`redis://`, `rediss://`, `unix://`, `redis+sentinel://` or `redis+cluster://`, with an ACL user and password."""
     tls: TlsFiles = TlsFiles()
-    """Used only with the `rediss` schemes."""
+    """The certificate files, used only with the `rediss` schemes."""
     durability: Durability = "everysec"
-    """With `always`, an append returns once it is on Redis' disk; this is fast only with `appendfsync always`.
+    """When an append to Redis returns: `always` waits for Redis' disk, and `everysec` does not.
 
-    With `everysec`, it returns immediately and its `Durable` completes about a second later.
+    `always` is fast only if Redis has `appendfsync always`. With `everysec`, the append returns a `Durable` handle that
+    completes about a second later, once the data is on disk.
     """
     connect_timeout: float = 2.0
     """Seconds allowed for one connection attempt."""
@@ -45,13 +46,16 @@ class SpillSettings:
     lease_ttl: float = 15.0
     """Seconds until a lease expires. It is renewed after a third of this time."""
     holder: str = ""
-    """Random hexadecimal ID of this client that survives restarts, so that a restarted service need not wait for its
-    own leases to expire.
+    """A random hexadecimal ID that identifies this client as the holder of leases in Redis.
 
-    If empty, a new ID is generated.
+    A service keeps the same ID across restarts, so that it can take over its own leases without waiting for them to
+    expire. If it is empty, a new ID is generated.
     """
     is_service: bool = False
-    """Whether this is the client of a running service, which shares the memory fairly with other services."""
+    """Whether the client belongs to a running service.
+
+    Such a client limits its large backlogs when it shares Redis with other services, to leave memory for them.
+    """
 
     def __post_init__(self) -> None:
         for name in ("connect_timeout", "answer_timeout", "reconnect_max", "lease_ttl"):
@@ -64,10 +68,19 @@ class SpoolSettings:
     """Segment rotation and limits of one spool."""
 
     rotate_bytes: int = 10_000_000
-    """Size at which a segment is closed and a new one opened, once it is also `rotate_age` old."""
+    """Size in bytes at which a queue stops appending to its current Redis stream and starts a new one.
+
+    The current stream must also have reached the age `rotate_age`.
+    """
     rotate_age: float = 300.0
-    """Minimum seconds for which a segment stays open, whatever its size."""
+    """Minimum seconds for which a queue appends to one Redis stream before starting a new one.
+
+    This applies even if the stream has already reached `rotate_bytes`.
+    """
     limit_bytes: int | None = None
-    """Total size of backlog, deferred and resend entries above which the oldest are dropped; None for no limit."""
+    """Maximum total bytes of a queue's entries, not counting dead letters, or None for no limit.
+
+    Above this size, the oldest entries are dropped.
+    """
     limit_age: float | None = None
     """Age in seconds at which an entry is dropped; None for no limit."""

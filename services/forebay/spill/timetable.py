@@ -20,34 +20,47 @@ from forebay.util.aliases import former_attribute, renamed
 
 T = TypeVar("T")
 ROW_OVERHEAD = 170
-"""Bytes of a row besides its value, with two copies of a short key: about 140 in Valkey 9, and 200 in Redis 7."""
+"""Approximate bytes of Redis memory that one row of a schedule takes in addition to its value.
+
+This includes the row's short key, which is stored twice. It is about 140 in Valkey 9, and 200 in Redis 7.
+"""
 
 
 class Row(NamedTuple):
-    """One scheduled value."""
+    """One entry of a schedule in Redis: a value with its key and due time."""
 
     key: bytes
-    """Unique within the timetable."""
+    """The row's key, unique within the timetable."""
     at: int
     """Due time in microseconds since the epoch."""
     value: bytes
 
 
 class PackingCounts(NamedTuple):
-    """What jobs have done to a timetable of batches. Each is a field of `meta`, with the prefix `packed:`."""
+    """Statistics on how compaction jobs have compressed the message batches of one Redis schedule.
+
+    They are stored in the schedule's metadata hash, in fields whose names start with `packed:`.
+    """
 
     replaced: int = 0
-    """Memory of all batches that were ever packed."""
+    """Cumulative bytes of Redis memory that message batches took before jobs compressed them."""
     added: int = 0
-    """Memory of all blocks that were ever written."""
+    """Cumulative bytes of Redis memory taken by the compressed blocks that jobs have written."""
     folded: int = 0
-    """Number of rows that the present blocks save, so that a lost block is counted like its batches."""
+    """The number of message batches in the existing compressed blocks, minus the number of those blocks.
+
+    Each block is a single Redis row. This number makes it possible to report a lost block as the loss of all of its
+    batches.
+    """
     examined: int = 0
-    """The position up to which the remaining batches do not shrink."""
+    """The position of the last message that a compaction has marked as not worth compressing, or 0.
+
+    Later compactions skip the uncompressed batches up to this position.
+    """
 
     @classmethod
     def parse(cls, fields: Mapping[bytes, bytes]) -> "PackingCounts":
-        """Read the fields of `meta`. Raises `SpillAnswerError`."""
+        """Parse the statistics from a schedule's metadata hash. Raises `SpillAnswerError` if it is damaged."""
         try:
             return cls(*(int(fields.get(b"packed:" + name.encode(), 0)) for name in cls._fields))
         except ValueError as error:
@@ -55,19 +68,24 @@ class PackingCounts(NamedTuple):
 
 
 class PackableRows(Protocol):
-    """The rows of a timetable that jobs may pack, as their owner measures them."""
+    """An interface that reports how much memory a Redis schedule takes, and how much can be compressed.
+
+    The code that stores rows in the schedule implements it.
+    """
 
     @property
     def memory(self) -> int:
-        """Approximate bytes of Redis' memory that they take."""
+        """Approximate bytes of Redis' memory that the rows take."""
 
     @property
     def packing_state(self) -> PackingState:
-        """The memory that a job could pack, and that jobs have saved."""
+        """Return how many bytes of the rows a compaction job could still compress, and how many it has saved."""
 
 
 class Timetable:
-    """The schedule of one owner. Get it from `Spill.timetable`, and call `load` first.
+    """A schedule in Redis: values that are stored under keys and ordered by their due times.
+
+    Get one from `Spill.timetable`, and call `load` before using it.
 
     Operations run one at a time. Each can raise `SpillUnavailableError`, `SpillCheckError` or `LeaseLostError` (call
     `load` again).
@@ -80,19 +98,37 @@ class Timetable:
         self.owner = owner
         self.lease_holder = lease_holder
         self.missing = 0
-        """Rows that the last `load` found deleted from outside."""
+        """Number of rows that the last `load` found deleted by another program."""
         self.value_bytes: Callable[[int], int] = lambda _: 0
-        """Returns the approximate size of all values, given the number of rows. Set by the owner, which knows them."""
+        """A function that estimates the total bytes of all stored values from the number of rows.
+
+        The code that uses this schedule sets it, because only that code knows the values.
+        """
         self.contents: PackableRows | None = None
-        """Set instead of `value_bytes` by an owner that allows packing."""
+        """An object that reports the memory use of the rows, if compaction jobs may compress them; else None.
+
+        If it is set, it is used instead of the estimate from `value_bytes`.
+        """
         self.memory_limit: Callable[[], int] = lambda: 0
-        """Returns the limit that the owner applies to `memory`, or 0."""
+        """A function that returns the maximum bytes of Redis memory allowed for this schedule, or 0 for none.
+
+        The code that uses the schedule sets it, and enforces the limit.
+        """
         self.packing = PackingCounts()
-        """The counts at the last load or verification."""
+        """Statistics on the rows of this schedule that compaction jobs have compressed.
+
+        `load` and `verify` read them from Redis.
+        """
         self.on_packed: Callable[[], None] = lambda: None
-        """Called when a verification finds that `packing` has changed."""
+        """A callback for when a compaction job has changed this schedule's compression statistics (`packing`).
+
+        `verify` detects the change and calls it.
+        """
         self._rows = 0
-        """Number of rows. Between two verifications, a replaced row counts again."""
+        """Approximate number of rows in Redis.
+
+        Replacing a row increments it like an insert, until `verify` corrects it.
+        """
         self._host = host
         self._lock = asyncio.Lock()
 
@@ -105,16 +141,22 @@ class Timetable:
 
     @property
     def packing_state(self) -> PackingState:
-        """The memory that a compaction could pack, and that compactions have saved."""
+        """How many bytes of this schedule a compaction job could still compress, and how many jobs have saved."""
         return self.contents.packing_state if self.contents else PackingState(0, 0)
 
     @property
     def packable_bytes(self) -> int:
-        """The size that a compaction's threshold is compared with."""
+        """Bytes of this schedule's Redis memory that are not compressed yet, but could be.
+
+        This figure is compared with the threshold for starting a compaction.
+        """
         return self.packing_state.packable
 
     async def load(self) -> None:
-        """Acquire the lease, waiting for another holder's lease to expire."""
+        """Acquire the exclusive lease on this schedule in Redis, and load its metadata.
+
+        If another process holds the lease, wait until it is free.
+        """
         async with self._lock:
             await self._host.register(self.owner)
             self.packing = PackingCounts.parse(hash_fields(await self.lease_holder.acquire()))
@@ -124,11 +166,19 @@ class Timetable:
             (_, self.missing), self._rows = check_replies(await self.lease_holder.run(commands))
 
     async def allow_packing(self, folded: int) -> None:
-        """Let jobs pack the rows until the lease ends; see `batch_rows`. `folded` corrects that count of `packing`."""
+        """Allow compaction jobs to compress this schedule's message batches into blocks.
+
+        The permission lasts while this process holds its current lease on the schedule. `folded` replaces the value of
+        `PackingCounts.folded` in Redis. It must be the number of message batches in the existing blocks, minus the
+        number of those blocks. The module `batch_rows` describes how batches and blocks are stored.
+        """
         await self._run(self._call(scripts.TIMETABLE_DECLARE, [self._host.label(self.owner), folded]))
 
     async def verify(self) -> None:
-        """Void the lease if Redis has lost any of the timetable. The client calls this periodically."""
+        """Invalidate the lease if Redis has lost any rows of this schedule.
+
+        The spill client calls this periodically.
+        """
         keys = self.lease_holder.keys
         async with self._lock:
             commands = [
@@ -161,7 +211,10 @@ class Timetable:
             start += count
 
     async def keys(self, first: int, last: int | None, count: int) -> list[bytes]:
-        """Return the keys of the earliest `count` or fewer rows with a time from `first` to `last`, if any."""
+        """Return the keys of up to `count` of the earliest rows that are due from `first` to `last`.
+
+        If `last` is None, there is no upper bound.
+        """
         end = "+inf" if last is None else last
         return list(await self._run(("ZRANGE", self.lease_holder.keys.times, first, end, "BYSCORE", "LIMIT", 0, count)))
 
@@ -170,10 +223,11 @@ class Timetable:
         return list(await self._run(("HMGET", self.lease_holder.keys.values, *keys))) if keys else []
 
     async def change(self, put: Iterable[Row], struck: Iterable[bytes], *, force: bool = False) -> None:
-        """Insert or replace the rows in `put`, and delete the keys in `struck`. No key may be in both.
+        """Insert or replace the rows in `put`, and delete the rows whose keys are in `struck`.
 
-        Raises `SpillFullError` if Redis is full. All deletions, and possibly some insertions, have then been applied.
-        With `force`, a full Redis takes the rows too; use it only for rows that replace other data.
+        No key may be in both. Raises `SpillFullError` if Redis is full; all deletions and possibly some insertions have
+        then been applied. With `force`, the rows are stored even if Redis is full. Use that only for rows that replace
+        other data.
         """
         rows, keys = list(put), list(struck)
         nbytes = 0 if force else sum(len(row.value) + ROW_OVERHEAD for row in rows)
@@ -194,7 +248,10 @@ class Timetable:
             self._rows = max(0, self._rows + len(put) - len(struck))
 
     async def exchange(self, struck: Sequence[bytes], put: Sequence[Row]) -> bool:
-        """Atomically delete rows and store others, also in a full Redis. If a key has no row, only return False."""
+        """Atomically delete the rows with the keys `struck`, and store the rows `put`.
+
+        This works even if Redis is full. If any row to delete does not exist, change nothing and return False.
+        """
         async with self._lock:
             command = self._call(scripts.TIMETABLE_EXCHANGE, [len(struck), *struck, *_flatten(put)])
             result = await self.lease_holder.run([command], Channel.APPEND)
@@ -202,7 +259,7 @@ class Timetable:
         return bool(result.replies[0] == [b"OK"])
 
     async def delete(self, keys: Iterable[bytes]) -> set[bytes]:
-        """Delete rows, and return the keys that had none."""
+        """Delete the schedule's rows with these keys. Return the keys for which no row existed."""
         absent: set[bytes] = set()
         async with self._lock:
             # One by one, because the later commands of a batch may run twice.
@@ -213,12 +270,12 @@ class Timetable:
         return absent
 
     async def release(self) -> None:
-        """Release the lease, so that the next holder need not wait."""
+        """Give up the schedule's lease, so that another process can acquire it without waiting for it to expire."""
         async with self._lock:
             await self.lease_holder.release()
 
     async def purge(self) -> None:
-        """Delete all of the owner's keys, including the lease, and remove it from the registry."""
+        """Delete all Redis keys of this schedule, including its lease, and remove it from the backlog list."""
         keys = self.lease_holder.keys
         # A timetable has no segments, so the generation of its segment list is always 0.
         await self._run(

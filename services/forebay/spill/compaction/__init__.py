@@ -1,4 +1,4 @@
-"""Compaction of spools by an external job, while the owning service keeps running."""
+"""Compaction of a service's Redis queues by an external job, while the service keeps running."""
 
 from forebay.spill.compaction.compactor import KINDS, Compactor
 from forebay.spill.compaction.plan import Batch, Commit, Extent, Input, Output, Plan, Remainder

@@ -1,15 +1,18 @@
-"""Atomically replaces the closed segments of a spool with compacted ones.
+"""Lets a compaction job atomically replace the Redis streams (segments) of a queue with new ones.
 
-The API is blocking and takes no lease. It is meant for jobs that run while the owning service appends and drains.
+The API is blocking and takes no lease, so the service that owns the queue keeps appending and reading meanwhile. The
+job writes its output to temporary streams. One Lua script then commits them, by swapping them for the input streams.
+Conflicts and failures are handled as follows:
 
-Outputs are staged first, and one script swaps them for the inputs. The cases:
-
-- The job dies before the commit: the inputs are untouched, and the staging streams are cleaned up later.
-- The service has promoted, purged or changed an input: the commit is refused, because it would restore those entries.
-- The service has only dropped the oldest entries of a segment that is being packed: the commit records them as
-  removed. A backlog at its limit drops entries all the time, and could otherwise never be packed.
-- The service's lease has ended: `commit_packed` is refused, because its successor may be unable to read blocks.
-- The reply to a commit is lost: the script recognizes a repetition by its ID.
+- If the job dies before the commit, the inputs are untouched, and the temporary streams are deleted later.
+- If the service has begun to deliver an input, or has deleted or changed it, the commit is refused. It could otherwise
+  bring back entries that are already gone.
+- If the job only compresses a segment, and the service has only dropped some of its oldest entries, the commit can
+  succeed and mark those entries as removed. A backlog at its size limit drops entries all the time, and could
+  otherwise never be compressed.
+- If the service's lease has ended, `commit_packed` is refused, because the next process may be a release that cannot
+  read compressed streams.
+- If the reply to a commit is lost, the commit can be sent again. The script recognizes it by its ID.
 """
 
 import json
@@ -44,14 +47,22 @@ from forebay.spill.spool.removed_positions import RemovedPositions
 
 KINDS = (Kind.BACKLOG, Kind.DEFERRED)
 RESEND_HEAD = 1000
-"""Entries that stay in the resend stream, so that the service goes on sending during a compaction."""
+"""Number of entries that the service keeps for delivery when a compaction takes the rest of a stream.
+
+They let the service continue sending while the compaction runs.
+"""
 SPLIT_TIMEOUT = 10.0
-"""Seconds to wait for services to split their resend streams: two of their verifications."""
+"""Seconds that a compaction waits for services to hand over the unread part of their current streams.
+
+A service looks for such requests periodically, and this is long enough for two of those checks.
+"""
 POLL_INTERVAL = 0.1
 
 
 class Compactor:
-    """Plans, stages and commits compactions over one Redis client.
+    """The Redis operations with which a job compacts the backlogs of one service.
+
+    A compaction selects streams, writes their replacements to temporary streams, and then swaps those in.
 
     Its methods raise `SpillUnavailableError`, `SpillCheckError` or `SpillAnswerError`.
     """
@@ -63,9 +74,9 @@ class Compactor:
 
     @classmethod
     def connect(cls, url: str, service: str, uid: str, tls: TlsFiles | None = None) -> "Compactor":
-        """Create a compactor for the owners of the `Spill` with this `service` and `uid`.
+        """Create a compactor for the Redis backlogs of one service, identified by `service` and `uid`.
 
-        It connects on the first command. Raises `SpillSettingsError` if the URL is invalid.
+        It connects to Redis on its first command. Raises `SpillSettingsError` if the URL is invalid.
         """
         return cls(BlockingClient(url, tls or TlsFiles()), service, uid)
 
@@ -78,37 +89,53 @@ class Compactor:
         self.close()
 
     def close(self) -> None:
-        """Close the connection. Uncommitted staging streams expire."""
+        """Close the connection. Uncommitted staging streams expire, or a later `seal` deletes them."""
         self._client.close()
 
     def owners(self) -> list[str]:
-        """Return all owners that may have data in Redis."""
+        """Return the names of all owners, such as peers or recipients, that may have a backlog in Redis."""
         return sorted(map(decode_owner, self._client.run("SMEMBERS", registry_key(self._service, self._uid))))
 
     def adopted_uids(self) -> list[str]:
-        """Return the earlier UIDs of the service's resource whose data it has adopted."""
+        """Return the UIDs of this service's predecessors, whose data in Redis it has taken over.
+
+        A predecessor is an earlier resource with the same name.
+        """
         return sorted(uid.decode() for uid in self._client.run("SMEMBERS", adopted_key(self._service, self._uid)))
 
     def with_uid(self, uid: str) -> "Compactor":
-        """Return a compactor for the owners of another UID, which shares this one's connection."""
+        """Return a compactor for the backlogs that are stored under the resource UID `uid`.
+
+        It uses the same Redis connection as this compactor.
+        """
         return Compactor(self._client, self._service, uid)
 
     def table(self, owner: str) -> TableCompactor:
-        """Return the access to an owner that is a timetable of batches."""
+        """Return the compactor for the backlog named `owner`, which must be stored as a table.
+
+        A table is a Redis sorted set and hash with batches of messages. Other backlogs are stored as streams.
+        """
         return TableCompactor(self._client, self._keys(owner))
 
     def seal(self, owner: str) -> None:
-        """Close the owner's open segments, so that a plan includes them, and delete abandoned staging streams."""
+        """Close a queue's open Redis streams, so that a compaction can process them.
+
+        The service then appends to new streams. Also delete the temporary streams of earlier compactions whose deadline
+        in the queue's metadata has passed.
+        """
         keys = self._keys(owner)
         now = time.time() * 1000
         abandoned = [stream for stream, deadline in self._metadata(keys).staged.items() if deadline < now]
         self._client.run_script(scripts.SEAL.call([keys.meta, *abandoned]))
 
     def split_resend(self, owner: str, keep: int = RESEND_HEAD) -> None:
-        """Return the resend stream to the backlog, except for its first `keep` entries, so that a plan includes it.
+        """Make most of the stream that a service is delivering available for compaction.
 
-        If anything moves, the service has to load the spool again, and gets the entries in flight again. It does
-        nothing to a packed stream, or after `request_splits` has succeeded.
+        All but its first `keep` entries are moved back to the backlog. If any entries move, the service has to load the
+        queue again, and then reads the unacknowledged entries a second time.
+
+        This does nothing if the stream is compressed, or if the service has already split it in response to
+        `request_splits`.
         """
         keys = self._keys(owner)
         for _ in range(MAX_RELOADS):
@@ -118,9 +145,10 @@ class Compactor:
                 return
 
     def request_splits(self, owners: Iterable[str], *, packed: bool = False) -> None:
-        """Ask running services to return the unread end of their resend streams to the backlog, and wait for that.
+        """Ask running services to make the streams that they are delivering available for compaction.
 
-        Packed resend streams are included only with `packed`.
+        Each service moves the unread end of its stream back to the backlog, and this call waits up to `SPLIT_TIMEOUT`
+        for that. Compressed streams are included only if `packed` is true.
         """
         waiting: dict[str, int] = {}
         for owner in owners:
@@ -135,11 +163,11 @@ class Compactor:
                 time.sleep(POLL_INTERVAL)
 
     def metadata(self, owner: str) -> SpoolMetadata:
-        """Return the metadata of an owner's spool."""
+        """Return the metadata of an owner's Redis queue."""
         return self._metadata(self._keys(owner))
 
     def state(self, owner: str) -> SpoolState:
-        """Return the contents of an owner's spool."""
+        """Return the entry counts and sizes of an owner's Redis queue."""
         return self.metadata(owner).state()
 
     def _metadata(self, keys: OwnerKeys) -> SpoolMetadata:
@@ -147,7 +175,10 @@ class Compactor:
         return SpoolMetadata.parse(list(chain.from_iterable(fields.items())))
 
     def plan(self, owner: str) -> Plan:
-        """Return a plan whose inputs are the owner's closed segments, without the resend stream."""
+        """Return a plan that lists the Redis streams of one queue that a compaction may replace.
+
+        Streams that the service is still appending to, or is delivering, are left out.
+        """
         keys = self._keys(owner)
         metadata = self._metadata(keys)
         inputs: list[Input] = []
@@ -171,7 +202,10 @@ class Compactor:
         )
 
     def reader(self, owner: str) -> str:
-        """Return the lease of a running service that can read an owner's packed streams, or "" if there is none."""
+        """Return the ID of the current lease on a queue, if its holder can read compressed blocks.
+
+        Otherwise return "", which means that the queue must not be compressed now.
+        """
         keys = self._keys(owner)
         lease: bytes | None = self._client.run_script(scripts.READER.call([keys.meta, keys.temporary("clock", 0)]))
         return lease.decode() if lease else ""
@@ -187,27 +221,36 @@ class Compactor:
         return item._replace(first=first[0][0] if first else b"", last=last[0][0] if last else b"")
 
     def as_input(self, owner: str, segment: Segment) -> Input:
-        """Return a segment for reading its present entries. Unlike the inputs of a plan, it may still be open."""
+        """Describe one Redis stream of a queue as a compaction `Input`, so that its entries can be read.
+
+        The service may still be appending to that stream.
+        """
         return self._input(self._keys(owner), segment)
 
     def mark_incompressible(self, owner: str, item: Input) -> None:
-        """Record that packing an input frees too little."""
+        """Mark one of a queue's Redis streams as not worth compressing, because too little memory would be freed."""
         self._client.run_script(scripts.INCOMPRESSIBLE.call([self._keys(owner).meta], [item.segment, item.opened]))
 
     def is_current(self, owner: str, item: Input) -> bool:
-        """Return whether an input is still listed with the same number of entries."""
+        """Return whether a stream in a compaction plan still belongs to its queue, with the same entry count."""
         listed = self.metadata(owner).queues[item.kind]
-        return any((each.id, each.entries) == (item.segment, item.entries) for each in listed)
+        return any((segment.id, segment.entries) == (item.segment, item.entries) for segment in listed)
 
     def measure(self, owner: str, item: Input, after: bytes | None, count: int, size: int) -> Extent:
-        """Return the extent of the entries after an ID, up to `count` of them or until they have `size` bytes."""
+        """Count and measure the entries of a Redis stream that follow the ID `after`.
+
+        Stop after `count` entries, or once they total `size` bytes.
+        """
         arguments = (item.segment, start_after(after), count, size)
         command = scripts.MEASURE.call([self._keys(owner).meta, item.stream], arguments)
         last, entries, size, *total = self._client.run_script(command)
         return Extent(last, entries, size, Depth(*total))
 
     def free_memory(self, owner: str) -> int | None:
-        """Return the bytes below `maxmemory` on an owner's server: None without a limit, 0 if it is full or unknown."""
+        """Return how many more bytes fit within `maxmemory` on the Redis server that holds a backlog.
+
+        Return None if the server has no memory limit. Return 0 if it is full or does not report its memory.
+        """
         info = memory_info(self._client, self._keys(owner))
         if "maxmemory" not in info:
             return 0
@@ -221,7 +264,10 @@ class Compactor:
     def batches(
         self, stream: str, count: int, after: bytes | None = None, until: bytes | None = None
     ) -> Iterator[Batch]:
-        """Yield the same range as `read` in batches of `count`, prefetching one batch ahead."""
+        """Yield a Redis stream's entries in batches of `count`, requesting each next batch in advance.
+
+        Reading starts after the entry ID `after`, and ends with the ID `until`.
+        """
         pending = self._range(stream, after, count, until)
         while entries := pending.result():
             pending = self._range(stream, entries[-1][0], count, until)
@@ -230,7 +276,10 @@ class Compactor:
     def entries(
         self, item: Input, count: int, after: bytes | None = None, until: bytes | None = None
     ) -> Iterator[Batch]:
-        """Yield an input's entries like `batches`. A packed input is read a block at a time."""
+        """Yield the entries of one Redis stream that is being compacted, in batches of `count`.
+
+        A compressed stream is instead decoded and yielded one block at a time.
+        """
         if not item.packed:
             yield from self.batches(item.stream, count, after, until)
             return
@@ -247,11 +296,13 @@ class Compactor:
     def stage(
         self, plan: Plan, kind: Kind, rows: Iterable[tuple[int, bytes]], rotate_bytes: int, *, force: bool = False
     ) -> list[Output]:
-        """Write the retained entries of one kind to staging streams, in delivery order.
+        """Write the entries that a compaction keeps to temporary Redis streams, ready for `commit`.
 
-        Each row is the original append time (milliseconds since the epoch, the first part of the ID) and the data.
-        Parts may be staged separately, also by several processes; the order passed to `commit` counts. On
-        `SpillFullError`, everything written by this call is deleted. With `force`, Redis accepts the rows even above
+        `rows` has entries of one `kind`, in delivery order. Each row is (original append time in milliseconds since the
+        epoch, data), and the time becomes the first part of the entry's ID. A queue may be written in several calls,
+        also by several processes. The order of the outputs passed to `commit` decides the final order.
+
+        On `SpillFullError`, everything that this call wrote is deleted. With `force`, Redis accepts the rows even above
         its `maxmemory`, so the caller must limit their size.
         """
         if plan.has_blocks:
@@ -259,7 +310,12 @@ class Compactor:
         return EntryStager(self._client, self._keys(plan.owner), kind, rotate_bytes, force).write(rows)
 
     def stage_packed(self, plan: Plan, kind: Kind, rows: Iterable[tuple[int, bytes]]) -> list[Output]:
-        """Write rows like `stage` with `force`, as the blocks of one stream. Commit them with `commit_packed`."""
+        """Compress queue entries into one temporary Redis stream, even if Redis is full.
+
+        Each of `rows` is an entry's append time and data.
+
+        Pass the result to `commit_packed` to make it part of the queue.
+        """
         return self._block_stager(plan, kind, None, math.inf, force=True).write(rows)
 
     def _block_stager(
@@ -271,9 +327,10 @@ class Compactor:
     def stage_dropped(
         self, plan: Plan, kind: Kind, reason: Reason, entries: Iterable[bytes], *, force: bool = False
     ) -> list[Output]:
-        """Write dropped entries to a staging stream, so that the service releases the resources they refer to.
+        """Write the entries that a compaction drops to a temporary Redis stream, for the service to read.
 
-        Omit exact duplicates of a retained entry, whose resources are still needed. A full Redis and `force` have the
+        The service then frees the data that they refer to, such as article bodies. The caller must therefore leave out
+        exact duplicates of an entry that is kept, because its data is still needed. `force` and a full Redis have the
         same effect as in `stage`.
         """
         if plan.has_blocks:
@@ -281,29 +338,33 @@ class Compactor:
         return DroppedEntryStager(self._client, self._keys(plan.owner), kind, reason, force).write(entries)
 
     def refresh(self, outputs: Iterable[Output]) -> None:
-        """Reset the expiry of staging streams to ten minutes."""
+        """Keep a compaction's temporary Redis streams from expiring for another ten minutes."""
         refresh(self._client, outputs)
 
     def abandon(self, outputs: Iterable[Output]) -> None:
-        """Delete staging streams."""
+        """Delete the temporary Redis streams that a compaction has written but will not commit."""
         abandon(self._client, outputs)
 
     def commit(
         self, plan: Plan, outputs: Sequence[Output], dropped: Sequence[Output] = (), rest: Remainder | None = None
     ) -> Commit:
-        """Replace all inputs of the plan, of both kinds, with the outputs in the given order.
+        """Atomically replace all of the plan's Redis streams with `outputs`, in the given order.
 
-        The inputs of each kind must be consecutive segments. With `rest`, the end of the last input is kept as a
-        segment after the outputs. Nothing changes if an input was promoted, purged or lost entries meanwhile, or if an
-        output has expired; abandon the outputs and plan again. If this raises, the commit may or may not have happened.
+        The plan's backlog streams must be consecutive in their queue, and so must its deferred streams. With `rest`,
+        the unprocessed end of the last input is kept as a stream after the outputs.
+
+        Nothing changes if an output has expired, or if the service has meanwhile begun to deliver an input, deleted it
+        or removed entries from it. In that case, call `abandon` and make a new plan. If this method raises an
+        exception, the commit may or may not have happened.
         """
         return self._commit(plan, outputs, dropped, rest, {})
 
     def commit_packed(self, plan: Plan, outputs: Sequence[Output], rest: Remainder | None = None) -> Commit:
-        """Replace inputs of one kind like `commit`, with packed outputs that have their entries in the same order.
+        """Atomically replace the plan's Redis streams with compressed streams that have the same entries.
 
-        Nothing changes unless the plan's `reader` still holds its lease. The service may have dropped the oldest
-        entries since the plan was made, if the first output has some that are left.
+        The inputs must be all backlog streams or all deferred streams, and the outputs must have the entries in the
+        same order. The commit is refused if the service no longer holds the lease `plan.reader`. It still succeeds if
+        the service has meanwhile dropped the oldest entries, provided that some entries of the first output remain.
         """
         if not plan.reader or self.reader(plan.owner) != plan.reader:
             return Commit(False, "the lease of the service has ended meanwhile", conflict=True)
@@ -352,7 +413,10 @@ class Compactor:
 
 
 def _streams(keys: OwnerKeys, plan: Plan, staged: Sequence[Output], last: int) -> list[str]:
-    """Return the input keys, followed by the staging key and the final key of each output."""
+    """Return the Redis keys that the commit script of a compaction needs.
+
+    The keys of the input streams come first, followed by the temporary key and the final key of each output stream.
+    """
     streams = [item.stream for item in plan.inputs]
     for number, output in enumerate(staged, last + 1):
         final = keys.dropped_stream(number) if output.reason else keys.stream(output.kind, number)

@@ -1,4 +1,7 @@
-"""Writes a compaction's output to staging streams, which expire unless they are committed in time."""
+"""Writes a compaction's output to temporary Redis streams, called staging streams.
+
+They expire unless the compaction commits them in time, which makes them part of the queue.
+"""
 
 import secrets
 import time
@@ -22,30 +25,44 @@ if TYPE_CHECKING:
     from forebay.spill.redis.scripts import Argument, Script
 
 TEMPORARY_TTL = 600.0
-"""Seconds until a staging stream expires after its last write or refresh."""
+"""Seconds after which an unused temporary stream of a compaction expires in Redis.
+
+Writing to the stream or refreshing it restarts this time.
+"""
 FIELD = b"e"
 DROPPED_PER_ENTRY = 100
-"""Dropped entries packed into one stream entry, to reduce the load on Redis."""
+"""Number of dropped queue entries that a compaction stores together in one Redis stream entry.
+
+Combining them reduces the load on Redis.
+"""
 BLOCK_ENTRIES = 1000
 """Maximum entries per block."""
 MAX_IN_FLIGHT = 8
-"""Batches that may be awaiting a reply."""
+"""Maximum number of batches that may be awaiting a reply."""
 
 
 class InFlightBatch(NamedTuple):
-    """A batch that is awaiting its reply."""
+    """A batch of entries that was sent to a temporary Redis stream, and whose reply has not been read."""
 
     pending: PendingReply
     stream: str
     entries: int
-    """Expected length of the stream after this batch."""
+    """The length that the temporary Redis stream should have once this batch has been appended."""
 
 
 class StagingWriter:
-    """Writes staging streams of one kind with pipelined batches."""
+    """Writes batches of a compaction's output to temporary Redis streams, pipelining the commands.
+
+    One writer handles either backlog entries or deferred entries.
+    """
 
     def __init__(self, client: BlockingClient, keys: OwnerKeys, kind: Kind, reason: Reason | None, force: bool) -> None:
-        """With `force`, the streams must survive on a full Redis."""
+        """Create a writer of temporary Redis streams for a compaction's output.
+
+        `force` means that the writes may exceed Redis' memory limit. Under a `volatile-*` eviction policy, Redis would
+        then evict keys that have an expiry time. In that case the streams get none, and their deadline is recorded in
+        the queue's metadata instead.
+        """
         self._may_expire = not (force and evicts_expiring_keys(memory_info(client, keys).get("maxmemory_policy", "")))
         self.outputs: list[Output] = []
         self._client = client
@@ -58,7 +75,10 @@ class StagingWriter:
 
     @contextmanager
     def deleted_on_failure(self) -> Iterator[None]:
-        """Confirm all writes at the end of the block, or delete them if anything fails."""
+        """Wait for Redis to confirm all writes when the `with` block ends.
+
+        If anything fails, delete the temporary streams that were written.
+        """
         try:
             yield
             self._confirm(0)
@@ -68,12 +88,15 @@ class StagingWriter:
             raise
 
     def begin(self) -> None:
-        """Start a new stream."""
+        """Start a new temporary Redis stream, to which the compaction's next entries are written."""
         stream = self._keys.temporary(self._run, len(self.outputs))
         self.outputs.append(Output(self._kind, stream, 0, 0, b"", self._reason))
 
     def send(self, script: "Script", args: Sequence["Argument"], added: Output, field: bytes = FIELD) -> None:
-        """Append a batch to the last stream. `added` describes the stream after the append."""
+        """Append a batch of entries to the current temporary Redis stream, without waiting for the reply.
+
+        `added` gives the counts and sizes that the stream will have after this append.
+        """
         before = self.outputs[-1]
         keys = [before.stream]
         lifetime = TEMPORARY_TTL
@@ -90,7 +113,7 @@ class StagingWriter:
             self._refreshed = time.monotonic()
 
     def _confirm(self, limit: int) -> None:
-        """Wait until at most `limit` batches are in flight."""
+        """Read and check Redis' replies until at most `limit` sent batches are still unanswered."""
         while len(self._sent) > limit:
             pending, stream, entries = self._sent.popleft()
             if pending.result() != entries:
@@ -100,7 +123,10 @@ class StagingWriter:
 
 
 class EntryStager:
-    """Stages retained entries, starting a new stream whenever one reaches `rotate_bytes`."""
+    """Writes the entries that a compaction keeps to temporary Redis streams, without compression.
+
+    It starts a new stream whenever one reaches `rotate_bytes`.
+    """
 
     def __init__(self, client: BlockingClient, keys: OwnerKeys, kind: Kind, rotate_bytes: float, force: bool) -> None:
         self._script = scripts.STAGE_FORCED if force else scripts.STAGE
@@ -108,9 +134,12 @@ class EntryStager:
         self._rotate_bytes = rotate_bytes
 
     def write(self, rows: Iterable[tuple[int, bytes]]) -> list[Output]:
-        """Write rows in order, and delete them all on failure.
+        """Write queue entries to temporary Redis streams in order, and return descriptions of those streams.
 
-        Stream IDs must increase, so a row that is older than its predecessor gets the predecessor's time.
+        If writing fails, the streams are deleted.
+
+        Each of `rows` is an entry's append time and data. Stream IDs must increase, so an entry that is older than the
+        previous one gets the previous entry's time.
         """
         with self._writer.deleted_on_failure():
             self._write(rows)
@@ -131,7 +160,10 @@ class EntryStager:
             self._flush(batch, nbytes)
 
     def _batch_capacity(self) -> float:
-        """Return the maximum size of the next batch in bytes."""
+        """Return how many bytes of entries the next write to Redis may contain.
+
+        A write must fit both the batch size limit and the space left in the stream that it goes to.
+        """
         outputs = self._writer.outputs
         used = outputs[-1].bytes if outputs else 0
         return min(BATCH_BYTES, self._rotate_bytes - used if used < self._rotate_bytes else self._rotate_bytes)
@@ -146,7 +178,10 @@ class EntryStager:
 
 
 class BlockStager:
-    """Stages entries as blocks, starting a new stream once one has `rotate_bytes` of entries."""
+    """Compresses queue entries into blocks, and writes them to temporary Redis streams.
+
+    It starts a new stream once the current one has `rotate_bytes` of entries.
+    """
 
     def __init__(self, writer: StagingWriter, header_bytes: int, rotate_bytes: float, force: bool) -> None:
         self._script = scripts.STAGE_FORCED if force else scripts.STAGE
@@ -155,7 +190,10 @@ class BlockStager:
         self._rotate_bytes = rotate_bytes
 
     def write(self, rows: Iterable[tuple[int, bytes]]) -> list[Output]:
-        """Write rows of append time and data in order, and delete them all on failure."""
+        """Compress (append time, data) rows into temporary Redis streams, and describe those streams.
+
+        If anything fails, the streams are deleted.
+        """
         with self._writer.deleted_on_failure():
             for times, entries in blocks.gather(rows, BLOCK_ENTRIES):
                 self._send(times, entries)
@@ -180,14 +218,20 @@ class BlockStager:
 
 
 class DroppedEntryStager:
-    """Stages dropped entries in one stream, packing many into each stream entry."""
+    """Writes the queue entries that a compaction drops to one temporary Redis stream.
+
+    Many dropped entries are combined into each entry of that stream.
+    """
 
     def __init__(self, client: BlockingClient, keys: OwnerKeys, kind: Kind, reason: Reason, force: bool) -> None:
         self._script = scripts.STAGE_DROPPED_FORCED if force else scripts.STAGE_DROPPED
         self._writer = StagingWriter(client, keys, kind, reason, force)
 
     def write(self, entries: Iterable[bytes]) -> list[Output]:
-        """Write entries in order, and delete them all on failure."""
+        """Write dropped queue entries to a temporary Redis stream in order, and return its description.
+
+        If anything fails, the stream is deleted.
+        """
         rest = iter(entries)
         with self._writer.deleted_on_failure():
             while chunk := list(islice(rest, BATCH_ENTRIES)):
@@ -206,7 +250,10 @@ class DroppedEntryStager:
 
 
 def memory_info(client: BlockingClient, keys: OwnerKeys) -> dict[str, str]:
-    """Return the reply to INFO MEMORY of an owner's server; nothing if the ACL denies it."""
+    """Return the INFO MEMORY fields of the Redis server that holds these keys.
+
+    The result is empty if the Redis ACL denies that command.
+    """
     try:
         info = client.submit(keys.meta, "INFO", "memory").result()
     except (SpillAnswerError, SpillCheckError):
@@ -215,12 +262,15 @@ def memory_info(client: BlockingClient, keys: OwnerKeys) -> dict[str, str]:
 
 
 def refresh(client: BlockingClient, outputs: Iterable[Output]) -> None:
-    """Reset the expiry of staging streams."""
+    """Restart the expiry time of a compaction's temporary Redis streams, so that Redis keeps them."""
     _run_on_each(client, outputs, "PEXPIRE", round(TEMPORARY_TTL * 1000))
 
 
 def abandon(client: BlockingClient, outputs: Iterable[Output]) -> None:
-    """Delete staging streams, after any writes to them that are in flight."""
+    """Delete a compaction's temporary Redis streams.
+
+    The deletion runs after any writes to them that were already sent.
+    """
     _run_on_each(client, outputs, "UNLINK")
 
 

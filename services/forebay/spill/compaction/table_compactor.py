@@ -1,4 +1,7 @@
-"""A job's access to a timetable of batches. One script swaps batches for their block, so nothing is staged."""
+"""Lets a compaction job compress the message batches that a service stores in a Redis table.
+
+One Lua script atomically replaces several batches with their compressed block, so no temporary keys are needed.
+"""
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
@@ -14,35 +17,44 @@ PAGE = 2000
 
 
 class TableSummary(NamedTuple):
-    """What a job can learn about a table without the right to list it."""
+    """The metadata of a Redis table of message batches, such as its name and its number of rows.
+
+    A compaction job can read it even if its Redis user may not list the rows.
+    """
 
     label: str
     rows: int
-    """Number of batches and blocks."""
+    """Number of rows in the table that hold a message batch or a compressed block of batches."""
     examined: int
-    """See `PackingCounts`."""
+    """The position of the last message that a compaction has marked as not worth compressing, or 0.
+
+    Later compactions skip the uncompressed batches up to this position.
+    """
 
 
 class TableCompactor:
-    """Get it from `Compactor.table`. Its methods raise `SpillError`."""
+    """Compresses the message batches of one Redis table into blocks.
+
+    Get it from `Compactor.table`. Its methods raise `SpillError`.
+    """
 
     def __init__(self, client: BlockingClient, keys: OwnerKeys) -> None:
         self._client = client
         self._keys = keys
 
     def summary(self) -> TableSummary:
-        """Read the table's metadata."""
+        """Read the backlog's display name and row count from Redis, and how far compactions have examined it."""
         fields = self._client.run("HGETALL", self._keys.meta)
         label = fields.get(b"name", b"").decode(errors="replace")
         rows = max(0, int(fields.get(b"rows", 0)) - 1)  # One row has the owner's state.
         return TableSummary(label, rows, PackingCounts.parse(fields).examined)
 
     def is_permitted(self) -> bool:
-        """Return whether the Redis user may list and replace rows."""
+        """Return whether the Redis ACL allows the commands that are needed to compact this backlog."""
         return not self._client.run_script(scripts.TIMETABLE_RIGHTS.call([self._keys.times]))
 
     def rows(self) -> Iterator[BatchKey]:
-        """Yield the rows in order, without those that are appended meanwhile."""
+        """Yield the keys of the table's message batches and blocks in order, except any appended meanwhile."""
         newest = self._range("+inf", f"({UNORDERED}", 1, "REV")
         after = UNORDERED
         while newest and (page := self._range(f"({after}", str(newest[0].last), PAGE)):
@@ -54,12 +66,16 @@ class TableCompactor:
         return list(map(BatchKey.decode, names))
 
     def values(self, batches: Sequence[BatchKey]) -> list[bytes] | None:
-        """Return the values of batches, or None if the service has deleted one."""
+        """Read the stored data of these message batches, or return None if the service has deleted one."""
         values = self._client.run("HMGET", self._keys.values, *[key.encode() for key in batches])
         return None if None in values else list(values)
 
     def replace(self, reader: str, batches: Sequence[BatchKey], block: BlockKey, data: bytes) -> bool:
-        """Swap consecutive batches for their block. Return False if one was deleted, or the reader's lease ended."""
+        """Atomically replace consecutive message batches in Redis with the compressed block `data`.
+
+        Return False if the service has meanwhile deleted one of the batches, or no longer holds the lease with the ID
+        `reader`.
+        """
         keys = self._keys
         replaced = sum(key.memory for key in batches)
         names = [key.encode() for key in batches]
@@ -70,5 +86,8 @@ class TableCompactor:
         return bool(self._client.run_script(command)[0] == b"OK")
 
     def mark_examined(self, reader: str, position: int) -> None:
-        """Record that the remaining batches up to a position do not shrink."""
+        """Record that the uncompressed message batches up to the sequence number `position` compress too poorly.
+
+        Later compactions then skip them. Nothing is recorded unless `reader` is still the backlog's current lease.
+        """
         self._client.run_script(scripts.TIMETABLE_EXAMINED.call([self._keys.meta], [reader, position]))

@@ -1,6 +1,8 @@
-"""Redis transport: URLs, connections, server checks, Sentinel and cluster topologies, and Lua scripts.
+"""Access to Redis: URLs, connections, server checks, Sentinel and cluster support, and Lua scripts.
 
-redis-py implements the protocol, TLS and the Sentinel commands. Pipelining and cluster routing are our own, because
-redis-py's clients choose the connection, and reconnect, without the caller knowing. Spools need to know: a lease is
-valid only on the server process (`run_id`) that granted it, and WAITAOF covers only the writes of its own connection.
+The redis-py library supplies the protocol, TLS and the Sentinel commands. This package does its own pipelining and
+cluster routing, because redis-py's clients pick connections and reconnect without telling the caller.
+
+The queues must know which connection they use, for two reasons. A lease on a queue is valid only on the Redis process
+that granted it. And WAITAOF, which waits for a disk sync, covers only the writes sent on the same connection.
 """

@@ -20,13 +20,16 @@ _CHOICES = {"persistence": ("required", "optional"), "sentinel_tls": ("true", "f
 
 @dataclass(frozen=True, slots=True, repr=False)
 class UrlOptions:
-    """Each field is an option of the same name, and is empty if omitted. Some hold secrets."""
+    """The query options of a Redis URL, each empty if omitted. Some hold secrets."""
 
     ssl_ca_certs: str = ""
     ssl_certfile: str = ""
     ssl_keyfile: str = ""
     ssl_ca_data: str = ""
-    """PEM text instead of a file, as are the next two."""
+    """The trusted CA certificates as PEM text, as an alternative to naming a file.
+
+    There are similar options for the client's certificate and key.
+    """
     ssl_cert_data: str = ""
     ssl_key_data: str = ""
     sentinel_username: str = ""
@@ -36,7 +39,7 @@ class UrlOptions:
 
 
 class Deployment(Enum):
-    """The way to find the server that holds a key."""
+    """The kind of Redis deployment, which decides how to find the server that holds a key."""
 
     SINGLE = "single"
     UNIX = "unix"
@@ -193,7 +196,7 @@ def with_options(url: str, query: str) -> str:
 
 
 def _supported(scheme: str) -> list[str]:
-    names = [each.name for each in fields(UrlOptions)]
+    names = [option.name for option in fields(UrlOptions)]
     if not scheme.startswith("rediss"):
         names = [name for name in names if not name.startswith(("ssl_", "sentinel_tls"))]
     if not scheme.endswith("+sentinel"):

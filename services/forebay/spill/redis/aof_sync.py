@@ -17,10 +17,10 @@ INTERVAL = 1.0
 
 
 class AofSyncBarrier:
-    """Completes the `Durable` handles of one server.
+    """Finds out when one Redis server has saved earlier appends to disk, and wakes those who wait for it.
 
-    Each round writes a marker key per owner and then calls WAITAOF on the same connection. Once the markers are on
-    disk, so are all earlier writes.
+    WAITAOF covers only the writes of its own connection. So this writes a small marker key for each backlog, and then
+    calls WAITAOF on the same connection. Once the markers are on disk, all writes before them are too.
     """
 
     def __init__(self, server: str, connected: Callable[[], Awaitable[RedisSession]]) -> None:
@@ -32,7 +32,11 @@ class AofSyncBarrier:
         self._supervisor.spawn(f"spill AOF sync of {server}", self._work, RESTART)
 
     def cover(self, run_id: str, marker: str) -> Durable:
-        """Return a handle for what an owner, identified by its marker key, just appended to the process `run_id`."""
+        """Return a handle with which to wait until a backlog's latest writes are on Redis' disk.
+
+        `run_id` identifies the Redis server process that accepted the writes. `marker` is a key of that backlog. It is
+        written just before WAITAOF, which waits only for writes made on its own connection.
+        """
         if self._next is None or self._next.run_id != run_id:
             self._drop_next()
             self._next = SyncRound(run_id)

@@ -68,10 +68,11 @@ class PendingReply:
 
 
 class Pipeline:
-    """A dedicated connection on which commands are sent without waiting for earlier replies.
+    """A blocking Redis connection on which commands are sent without waiting for earlier replies.
 
-    Any error, including an error reply, ends the pipeline. The unanswered commands are then run again one by one. If
-    one fails, so do all later ones, because they may depend on it.
+    After any error, including an error reply, the pipeline is no longer used, and the commands that had no reply are
+    run again one at a time. If one of those fails, the later ones are failed without being run, because they may depend
+    on it.
     """
 
     def __init__(self, pool: ConnectionPool, run: Run) -> None:
@@ -111,7 +112,11 @@ class Pipeline:
         return self._acquired
 
     def _skip_later_replies(self) -> None:
-        """Wait for the commands behind a refused one, which could otherwise run after those of the next connection."""
+        """Read and discard the replies to the commands that were sent after one that Redis refused.
+
+        This makes sure that Redis has finished them. Otherwise, they could run later than commands that are sent next
+        on another connection.
+        """
         with suppress(RedisError, OSError):
             for _ in range(len(self._pending) - 1):
                 with suppress(ResponseError):
@@ -130,7 +135,10 @@ class Pipeline:
 
 
 def run_unpipelined(pending: PendingReply, run: Run, error: SpillError | None = None) -> SpillError | None:
-    """Run a command on its own, or fail it with an earlier `error`. Return the error, if any."""
+    """Run one Redis command on its own, store its reply or error in `pending`, and return any error.
+
+    If `error` is given, an earlier command has failed. The command is then not run, and fails with the same error.
+    """
     if error is None:
         try:
             pending.set_result(run(*pending.command))
@@ -142,10 +150,10 @@ def run_unpipelined(pending: PendingReply, run: Run, error: SpillError | None = 
 
 
 class BlockingClient:
-    """Connects on the first command, and reconnects after a failure."""
+    """A blocking Redis client that connects on the first command, and reconnects after a failure."""
 
     def __init__(self, url: str, tls: TlsFiles) -> None:
-        """Raise `SpillSettingsError` if the URL is invalid."""
+        """Create a client that is not connected yet. Raises `SpillSettingsError` if the URL is invalid."""
         self._address = parse_url(url)
         self._tls = tls
         self._pipelines: dict[ConnectionPool, Pipeline] = {}
@@ -165,9 +173,10 @@ class BlockingClient:
         return self._execute(command)
 
     def run_script(self, command: Command) -> Reply:
-        """Run a script call like `run`, and again on the new master if a Sentinel failover has begun.
+        """Run a Lua script and return its reply. If a Sentinel failover has begun, rerun it on the new master.
 
-        An old master accepts writes for about ten seconds, and then discards them.
+        The first run could be lost, because a replaced master keeps accepting writes for about ten seconds and then
+        discards them.
         """
         reply = self.run(*with_text(command))
         while self._sentinels and self._sentinels.has_failover_begun():
@@ -207,7 +216,10 @@ class BlockingClient:
             client.close()
 
     def _pipeline(self, key: str) -> Pipeline | None:
-        """Return the pipeline to the server that holds a key, or None if that server is unknown."""
+        """Return the command pipeline for the Redis server that holds `key`, opening one if necessary.
+
+        Return None if that server cannot be determined.
+        """
         try:
             pool = self._pool(key)
         except (RedisError, RedisClusterException, OSError, SpillUnavailableError):
@@ -268,5 +280,5 @@ def _unchanged(reply: Reply, **_: Any) -> Reply:
 
 
 def _flat(reply: Reply, **_: Any) -> Reply:
-    """Restore the raw XRANGE format from the dictionaries that a cluster node's client has already built."""
+    """Convert an XRANGE reply that redis-py has parsed into dictionaries back to Redis' raw lists."""
     return [[entry_id, [*chain.from_iterable(fields.items())]] for entry_id, fields in reply]

@@ -1,6 +1,7 @@
-"""Asks all Sentinels of a URL about their master, for a blocking client.
+"""Finds the current Redis master for a blocking client, by asking the Sentinels listed in its URL.
 
-It asks one after another and starts no thread, so a client can be forked, dropped, or closed while Python exits.
+The Sentinels are asked one after another, without threads. The client can therefore be used in a process that forks, be
+dropped without closing, or be closed while Python exits.
 """
 
 import time
@@ -27,21 +28,28 @@ from forebay.spill.settings import TlsFiles
 
 POLL_SECONDS = 0.1
 SKIP_SECONDS = 60.0
-"""Time for which a silent Sentinel is asked only if no other reports a master."""
+"""Seconds for which a Sentinel is skipped after it failed to answer.
+
+During that time, it is asked only if no other Sentinel reports an available master.
+"""
 
 _silent_until: dict[Endpoint, float] = {}
-"""Shared by the clients of a process, because a job opens one for each task."""
+"""Until when to skip each unresponsive Sentinel. All clients share it, because a job opens one per task."""
 
 
 class BlockingSentinels:
-    """The Sentinels of one client."""
+    """Finds the current master by asking the Sentinels of one blocking client."""
 
     def __init__(self, address: Address, tls: TlsFiles, connect_timeout: float) -> None:
         self._address = address
         self._links = [_BlockingLink(endpoint, tls, connect_timeout) for endpoint in address.endpoints]
         self._master: MasterReport | None = None
         self._waiting_since: float | None = None
-        """When the present failover was first awaited. Later commands must not wait for the whole time again."""
+        """The monotonic time at which this client began to wait for the current Redis failover, or None.
+
+        The timeout of every command counts from this time, so that successive commands do not each wait for the full
+        timeout.
+        """
 
     def find_master(self, timeout: float) -> Endpoint:
         """Return the master, after waiting up to `timeout` seconds for a failover. Raises `SpillUnavailableError`."""
@@ -66,7 +74,7 @@ class BlockingSentinels:
         return (report.stage, report.endpoint) != (Stage.SETTLED, self._master.endpoint)
 
     def close(self) -> None:
-        """Close all connections. The next question reconnects."""
+        """Close all connections. The next query reconnects."""
         for link in self._links:
             link.close()
 

@@ -1,7 +1,8 @@
-"""A pipelined asynchronous connection to Redis, and the TLS and login arguments for redis-py.
+"""An asynchronous, pipelined connection to Redis, and the TLS and login arguments for redis-py.
 
-redis-py's pipeline borrows any pooled connection and may reconnect unnoticed. WAITAOF covers only the writes of its own
-connection, and a lease is tied to one server process, so this connection never reconnects.
+Unlike redis-py's pipeline, this always uses the same connection and never reconnects. That is necessary because WAITAOF
+confirms only the writes sent on its own connection, and because a lease on a backlog is valid only on the Redis process
+that granted it.
 """
 
 import asyncio
@@ -134,7 +135,10 @@ class PipelinedConnection:
                     raise RedisConnectionError("the socket is closed") from error
 
     def _pack(self, commands: Sequence[Command]) -> Iterator[list[bytes]]:
-        """Yield the data of each write. It is packed on demand, so that a large batch does not block the event loop."""
+        """Encode Redis commands, and yield them in chunks, one for each write to the socket.
+
+        Each chunk is encoded on demand, so that a large batch does not block the event loop.
+        """
         packed: list[bytes] = []
         nbytes = 0
         for command in commands:
@@ -189,9 +193,10 @@ def tls_arguments(address: Address, files: TlsFiles) -> dict[str, Any]:
 
 
 def sentinel_arguments(address: Address, endpoint: Endpoint, files: TlsFiles, timeout: float) -> list[dict[str, Any]]:
-    """Return the arguments of the clients to try for a Sentinel, in order.
+    """Return the sets of redis-py connection arguments to try for a Sentinel, in order.
 
-    Without credentials of their own, Sentinels either share the master's or require none.
+    If the URL has a Sentinel password, only that is tried. Otherwise, the master's credentials are tried first, if
+    there are any, and then no login.
     """
     options = address.options
     common: dict[str, Any] = {"socket_timeout": timeout, "socket_connect_timeout": timeout, "protocol": 2}
@@ -216,7 +221,7 @@ def check_key_pair(certificate: str, key: str) -> None:
 
 
 def _as_file(pem: str) -> str:
-    """Return a path to the text, because `ssl` loads keys only from files."""
+    """Return the path of a file that contains the PEM text, because `ssl` loads keys only from files."""
     return _cached_file(pem).path
 
 

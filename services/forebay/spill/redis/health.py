@@ -25,16 +25,19 @@ PROBE_INTERVAL = 1.0
 
 
 class Change(Enum):
-    """The type of a `StateEvent`."""
+    """The ways in which the state of Redis can change, such as becoming available, unavailable or full."""
 
     AVAILABLE = "available"
     """Connected and checked, or no longer full."""
     UNAVAILABLE = "unavailable"
     """Unreachable or misconfigured; see the event's reason."""
     FULL = "full"
-    """New entries are refused; draining still works."""
+    """New entries are refused. Draining still works, unless the cause is that Redis cannot write to its disk."""
     RESTARTED = "restarted"
-    """A different server process has replaced the one that granted the leases. Load and audit the spools again."""
+    """Redis was restarted or replaced, so its leases are invalid and it may have lost data.
+
+    The service must load its queues again and check their contents.
+    """
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,10 +46,13 @@ class StateEvent:
 
     change: Change
     server: str
-    """Host and port."""
+    """The host and port of the Redis server whose state has changed."""
     reason: str = ""
     empty: bool = False
-    """With `RESTARTED`: none of the loaded spools exists any more."""
+    """Whether the restarted Redis has lost all of the queues that this service had loaded from it.
+
+    It is set only in events of the type `RESTARTED`.
+    """
 
 
 Listener = Callable[[StateEvent], None]
@@ -57,7 +63,7 @@ class HealthMonitor:
 
     def __init__(self) -> None:
         self.check_error: SpillCheckError | None = None
-        """Set while Redis is unusable because of its configuration."""
+        """The error that says why Redis' configuration makes it unusable, or None if that is not the case."""
         self.refusal = ""
         """The error with which a full Redis refused a write; empty once it accepts writes again."""
         self._last_refusal = ""
@@ -69,12 +75,16 @@ class HealthMonitor:
 
     @property
     def problem(self) -> str:
-        """The reason the first unavailable server is unusable."""
+        """Why Redis is unavailable. If several servers are down, this is the reason for the first one."""
         return next(iter(self._down.values()), "not connected to Redis yet")
 
     @property
     def recent_refusal(self) -> str:
-        """Like `refusal`, but it also lasts while the probe fits in Redis and a larger write keeps failing."""
+        """The error with which a full Redis has recently refused a write, or "".
+
+        It is kept for a short time even if a test write has succeeded since, because that small write may fit where a
+        real one does not.
+        """
         is_recent = time.monotonic() - self._refused_at < PROBE_INTERVAL
         return self._last_refusal if self.refusal or is_recent else ""
 
@@ -83,7 +93,7 @@ class HealthMonitor:
         self._listeners.append(listener)
 
     async def change(self) -> None:
-        """Wait for the next change."""
+        """Wait for the next change in Redis' state, such as becoming available or full."""
         self._changed.clear()
         await self._changed.wait()
 
@@ -102,11 +112,17 @@ class HealthMonitor:
             self.emit(StateEvent(Change.UNAVAILABLE, str(server or ""), str(error)))
 
     def restarted(self, server: RedisServer, *, empty: bool) -> None:
-        """Record that a different server process now holds loaded spools."""
+        """Notify the listeners that a Redis server has restarted or was replaced while it held this service's queues.
+
+        `empty` is True if the new server process has none of those queues.
+        """
         self.emit(StateEvent(Change.RESTARTED, str(server), empty=empty))
 
     def full(self, error: SpillFullError, topology: Topology, keys: Callable[[], Iterable[str]]) -> None:
-        """Record that Redis is full, and probe until the servers of all `keys` accept writes again."""
+        """Record that Redis has refused a write because it is full, and notify the listeners.
+
+        Then send test writes in the background until the servers that hold `keys` accept writes again.
+        """
         self._last_refusal = str(error)
         self._refused_at = time.monotonic()
         if self.refusal:

@@ -21,12 +21,12 @@ Reply = Any
 
 
 def hash_fields(flat: Sequence[bytes]) -> dict[bytes, bytes]:
-    """Convert a reply to HGETALL."""
+    """Convert the result of HGETALL, a list of alternating field names and values, into a dict."""
     return dict(zip(flat[::2], flat[1::2], strict=True))
 
 
 def parse_info(reply: bytes) -> dict[str, str]:
-    """Convert a reply to INFO."""
+    """Parse the text that Redis' INFO command returns into a dict of field names and values."""
     lines = reply.decode(errors="replace").splitlines()
     return dict(line.split(":", 1) for line in lines if ":" in line and not line.startswith("#"))
 
@@ -63,7 +63,7 @@ _entry: Callable[[Iterable[bytes]], Entry] = partial(tuple.__new__, Entry)
 
 
 def parse_entries(reply: Iterable[tuple[bytes, Sequence[bytes]]]) -> list[Entry]:
-    """Convert a reply to XRANGE whose entries have one field each."""
+    """Convert the result of XRANGE into `Entry` objects. Each stream entry must have a single field."""
     return [_entry((entry_id, fields[1])) for entry_id, fields in reply]
 
 

@@ -16,7 +16,11 @@ class Script:
     """A script from `forebay/spill/lua`."""
 
     def __init__(self, name: str, common: str, *, allow_oom: bool = False) -> None:
-        """`allow_oom` lets a script without flags write to a full Redis."""
+        """Load the Lua script `name`, and insert the shared code `common` before its body.
+
+        With `allow_oom`, the script may write even if Redis is full. Use that only for a script that declares no flags
+        of its own.
+        """
         flags, _, body = _source(name).partition("\n")
         flags += " flags=allow-oom" if allow_oom else ""
         self.text = f"{flags}\n{common}{body}"

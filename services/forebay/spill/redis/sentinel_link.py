@@ -13,17 +13,17 @@ from forebay.spill.redis.sentinel_reports import Fields, MasterReport
 from forebay.spill.settings import TlsFiles
 
 ANSWER_SECONDS = 1.0
-"""Time without a report after which a Sentinel can count as silent."""
+"""Seconds to wait for a Redis Sentinel's answer before it may be treated as unresponsive."""
 DENIED_SECONDS = 10.0
-"""Time after which a command that the user may not run is tried again."""
+"""Seconds after which a Sentinel command that was denied for lack of permission is tried again."""
 
 Login = dict[str, Any]
-"""The arguments of a redis-py client."""
+"""The keyword arguments, including credentials, with which redis-py connects to a Sentinel."""
 Questions = Sequence[tuple[str, ...]]
 
 
 class SentinelLink:
-    """What a client knows about one Sentinel."""
+    """A client's state for one Redis Sentinel: the working login, denied commands and the last problem."""
 
     def __init__(self, endpoint: Endpoint, tls: TlsFiles, connect_timeout: float) -> None:
         self.endpoint = endpoint
@@ -35,11 +35,14 @@ class SentinelLink:
         self._denied_until: dict[str, float] = {}
 
     def _begin(self, address: Address) -> tuple[list[Login], Questions]:
-        """Return the logins to try, in order, and the commands to send in one pipeline."""
+        """Prepare a query to the Sentinel.
+
+        Return the credentials to try, in order, and the commands to send in one pipeline.
+        """
         self.problem = ""
         logins = sentinel_arguments(address, self.endpoint, self._tls, self._connect_timeout)
         if working := self._working_login:
-            logins = [working, *(each for each in logins if each != working)]
+            logins = [working, *(login for login in logins if login != working)]
         now = time.monotonic()
         optional = [
             name for name in ("REPLICAS", "GET-MASTER-ADDR-BY-NAME") if self._denied_until.get(name, now) <= now
@@ -47,13 +50,16 @@ class SentinelLink:
         return logins, [("SENTINEL", "MASTERS"), *(("SENTINEL", name, address.service) for name in optional)]
 
     def _failed(self, error: Exception) -> bool:
-        """Record an error, and return whether another login could help."""
+        """Record that a query to the Sentinel failed, and return whether other credentials could help."""
         self._working_login = None
         self.problem = self.problem or str(error)
         return isinstance(error, (AuthenticationError, ResponseError))
 
     def _answered(self, login: Login, service: str, questions: Questions, replies: list[Reply]) -> MasterReport | None:
-        """Return the report, if the Sentinel knows the service. Raises `ResponseError`."""
+        """Parse the Sentinel's replies into a report about the master named `service`.
+
+        Return None if the Sentinel does not know that master. Raises `ResponseError`.
+        """
         if isinstance(replies[0], ResponseError):
             raise replies[0]
         self._working_login = login
@@ -63,7 +69,7 @@ class SentinelLink:
                 self._denied_until[name] = time.monotonic() + DENIED_SECONDS
             elif not isinstance(reply, ResponseError):
                 answers[name] = reply
-        master = next((each for each in map(_fields, answers["MASTERS"]) if each["name"] == service), None)
+        master = next((entry for entry in map(_fields, answers["MASTERS"]) if entry["name"] == service), None)
         if master is None:
             self.problem = f"{service} is unknown"
             return None

@@ -21,13 +21,19 @@ INITIAL_BACKOFF = 0.1
 
 
 class SessionListener(Protocol):
-    """Notified when sessions start and end."""
+    """The interface of an object that is notified when connections to a Redis server open and close."""
 
     async def joined(self, server: "RedisServer", session: RedisSession) -> None:
-        """Handle a new session before it is used. Raise `SpillUnavailableError` to reject it."""
+        """Handle newly opened connections to a Redis server, before any other code uses them.
+
+        Raise `SpillUnavailableError` to reject them.
+        """
 
     def left(self, server: "RedisServer | None", error: SpillError) -> None:
-        """Handle a session that ended or could not be opened. `server` is None if no server is known yet."""
+        """Handle the loss of the connections to a Redis server, or a failure to open them.
+
+        `server` is None if no server is known yet.
+        """
 
 
 class RedisServer:
@@ -71,7 +77,7 @@ class RedisServer:
 
     @property
     def failing_over(self) -> bool:
-        """Whether Sentinels are replacing a master that still worked, or just have."""
+        """Whether the Sentinels are replacing a working master, or did so within the last few seconds."""
         return self._sentinels is not None and self._sentinels.failing_over
 
     def session(self) -> RedisSession:

@@ -1,7 +1,8 @@
-"""Sends an owner's commands to the server that holds its slot, following cluster redirections.
+"""Sends a backlog's Redis commands to the server that holds their hash slot, following redirections.
 
-redis-py's cluster client follows redirections unnoticed. A lease is valid only on the server process that granted it,
-so every attempt here checks the run ID first, and a lease holder does not follow ASK.
+redis-py's cluster client cannot be used, because it follows redirections without telling the caller. A lease on a
+backlog is valid only on the Redis process that granted it. Every attempt here therefore checks the server's run ID
+first, and commands that need a lease do not follow ASK redirections.
 """
 
 import asyncio
@@ -38,7 +39,11 @@ RETRYABLE = (MovedError, AskError, TryAgainError, NoScriptError)
 
 
 class BatchResult(NamedTuple):
-    """The replies in command order, and the server and session that returned the last one."""
+    """The replies to a batch of Redis commands, in command order.
+
+    It also identifies the server that sent the last reply, and the session (set of connections) on which that reply
+    arrived.
+    """
 
     replies: list[Reply]
     server: RedisServer
@@ -46,7 +51,7 @@ class BatchResult(NamedTuple):
 
 
 class SlotRouter:
-    """Routes the commands of all owners of a service."""
+    """Sends a service's Redis commands to the server that holds their hash slot, following redirections."""
 
     def __init__(self, topology: Topology, metrics: SpillMetrics) -> None:
         self._topology = topology
@@ -59,11 +64,14 @@ class SlotRouter:
     async def run(
         self, slot: int, commands: Sequence[Command], *, run_id: str | None = None, channel: Channel = Channel.WORK
     ) -> BatchResult:
-        """Run commands whose keys are all in one slot.
+        """Run Redis commands whose keys are all in one hash slot, and return their replies.
 
-        If a command must be resent (after a redirection or an unknown script), so are all later ones. A command may
-        therefore run twice and out of order; scripts that depend on order compare a turn counter. With `run_id`, any
-        other server process raises `LeaseLostError`. Also raises `SpillUnavailableError` or `SpillCheckError`.
+        If a command must be sent again, after a redirection or because its script is not loaded, all later commands are
+        sent again too. A command may therefore run twice and out of order. Scripts that depend on their order protect
+        themselves by checking a write counter.
+
+        If `run_id` is given, raises `LeaseLostError` when the slot is served by another Redis process. Also raises
+        `SpillUnavailableError` or `SpillCheckError`.
         """
         began = asyncio.get_running_loop().time()
         replies: list[Reply] = []
@@ -91,7 +99,10 @@ class SlotRouter:
     async def _follow(
         self, slot: int, server: RedisServer, error: ResponseError, *, asking: bool, leased: bool
     ) -> tuple[RedisServer, bool]:
-        """Return the server to retry on, and whether to send ASKING first."""
+        """Decide how to retry a command after a Redis Cluster redirection or a temporary error.
+
+        Return the server to send it to, and whether the ASKING command must precede it.
+        """
         if isinstance(error, MovedError):
             target = await self._connected(server, error)
             self._topology.moved(slot, target)

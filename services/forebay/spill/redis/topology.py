@@ -1,6 +1,7 @@
-"""Maps slots to servers, for a single server (addressed directly or through Sentinel) and for a cluster.
+"""Finds the Redis server for a hash slot, with a single server, with Sentinel or with Redis Cluster.
 
-The cluster map is our own because each master needs a `RedisServer`, whose run ID the leases depend on.
+This module keeps its own map of the cluster instead of using redis-py's. Each master needs a `RedisServer` object that
+tracks its run ID, because a lease on a backlog is valid only on the Redis process that granted it.
 """
 
 import asyncio
@@ -26,7 +27,7 @@ REFRESH_INTERVAL = 0.5
 """Seconds between refreshes of the slot map while it is stale or a master is unavailable."""
 
 SlotMap = dict[range, list[Endpoint]]
-"""The master of each range of slots, followed by its replicas."""
+"""Maps each range of Redis Cluster hash slots to its servers: first the master, then its replicas."""
 
 
 class Topology(Protocol):
@@ -39,7 +40,7 @@ class Topology(Protocol):
         """Return all servers that hold slots."""
 
     def at(self, endpoint: Endpoint) -> RedisServer:
-        """Return the target of a redirection. Raises `SpillUnavailableError`."""
+        """Return the Redis server at the endpoint that a cluster redirection names. Raises `SpillUnavailableError`."""
 
     def moved(self, slot: int, server: RedisServer) -> None:
         """Record that a slot has moved to `server`."""
@@ -82,7 +83,7 @@ class SingleTopology:
         raise SpillUnavailableError(f"{self._server} unexpectedly redirects to {endpoint}")
 
     def moved(self, slot: int, server: RedisServer) -> None:
-        """Do nothing, because slots never move."""
+        """Ignore a report that a hash slot has moved. Without Redis Cluster, one server holds all keys."""
 
     def refresh(self) -> None:
         """Do nothing, because there is no slot map."""
@@ -116,7 +117,10 @@ class ClusterTopology:
         self._slots: list[RedisServer | None] = [None] * SLOTS
         self._servers: dict[Endpoint, RedisServer] = {}
         self._nodes = deque(address.endpoints)
-        """The nodes to ask for the slot map. They take turns, because any of them can have an outdated one."""
+        """The Redis Cluster nodes to ask for the slot map.
+
+        They are asked in rotation, because any one node's map can be outdated.
+        """
         self._error: SpillUnavailableError | SpillCheckError = SpillUnavailableError("not connected to the cluster yet")
         self._stale = asyncio.Event()
         self._stale.set()
@@ -147,7 +151,7 @@ class ClusterTopology:
         self.refresh()
 
     def refresh(self) -> None:
-        """Schedule a refresh of the slot map."""
+        """Ask the background task to fetch the cluster's map of hash slots to servers again."""
         self._stale.set()
 
     def authenticate(self, address: Address) -> None:
@@ -197,7 +201,10 @@ class ClusterTopology:
         await asyncio.gather(*(server.close() for server in removed))
 
     async def _fetch_slots(self) -> SlotMap:
-        """Return the next node's map if it is complete, and otherwise the most complete one."""
+        """Ask the cluster's nodes in turn for the slot map, until one returns a map of all slots.
+
+        If none does, return the map that covers the most slots.
+        """
         best: SlotMap = {}
         errors: list[SpillUnavailableError | SpillCheckError] = []
         for _ in range(len(self._nodes)):
@@ -234,7 +241,10 @@ class ClusterTopology:
 
 
 def _parse_slots(reply: Reply, asked: Endpoint) -> SlotMap:
-    """Convert a reply to CLUSTER SLOTS. A node without a host is on the host that was queried."""
+    """Build a slot map from the result of CLUSTER SLOTS.
+
+    A node that is listed without a host gets the host of `asked`, the server that was queried.
+    """
     return {
         range(first, last + 1): [Endpoint(host.decode() if host else asked.host, port) for host, port, *_ in nodes]
         for first, last, *nodes in reply

@@ -1,11 +1,14 @@
-"""Refuses the writes of a service's large backlogs when they would use the reserve of a shared Redis.
+"""Stops a service's large backlogs from growing when a Redis shared with other services is nearly full.
 
-- A service that is alone is never refused here, and its writes wait for no reading of the server's memory.
-- Services find each other in one hash, because the documented ACL allows no search for keys. An entry outlasts a
-  restart, since the reserve is needed most when a service returns.
-- A refusal is a `SpillFullError`, so that a service handles it like a full Redis. It affects only that backlog.
-- A refusal ends only with an announcement, for which an Outfeed waits. A smaller write that succeeds does not end it.
-- A server that is already full refuses the write itself, with the true cause.
+- If no other service uses the Redis, nothing is refused here, and writes do not wait for a memory measurement.
+- Services discover each other by registering in one Redis hash, because the documented ACL does not allow searching for
+  keys. A registration outlasts a restart of its service, which needs free memory most when it comes back.
+- A refused write raises a `SpillFullError`, so the service handles it like a full Redis. Other backlogs are not
+  affected.
+- A refusal lasts until a periodic check finds room and notifies the listeners. An Outfeed waits for that notification,
+  so a smaller write that succeeds meanwhile does not end the refusal.
+- If Redis is already completely full, the write is not refused here. Redis then refuses it, and its error gives the
+  real cause.
 """
 
 import asyncio
@@ -27,7 +30,7 @@ if TYPE_CHECKING:
     from forebay.spill.redis.server import RedisServer
 
 PRESENCE_MS = 600_000
-"""Time for which a service that has stopped still counts as a user."""
+"""Milliseconds for which a stopped service still counts as one of the services that share Redis."""
 
 
 class _Refusal(NamedTuple):
@@ -36,7 +39,7 @@ class _Refusal(NamedTuple):
 
 
 class FairShare:
-    """One service's use of the memory of all servers."""
+    """Limits one service's large backlogs, so that other services of the same Redis have memory left."""
 
     def __init__(
         self,
@@ -45,9 +48,9 @@ class FairShare:
         measure: Callable[[], Mapping[OwnerKeys, int]],
         notify: Callable[[StateEvent], None],
     ) -> None:
-        """`measure` returns the memory that each backlog of the service takes."""
+        """Create the limiter. `measure` returns the memory that each backlog of the service takes."""
         self.is_shared = False
-        """Whether other services use this Redis."""
+        """Whether any other Forebay service stores its backlogs in the same Redis."""
         self._topology = topology
         self._router = router
         self._measure = measure
@@ -59,16 +62,23 @@ class FairShare:
 
     @property
     def first_refusal(self) -> str:
-        """Why one of the backlogs may not grow, or "" if all may."""
-        return next((each.reason for each in self._refusals.values()), "")
+        """The reason that a backlog of this service is being denied more memory in the shared Redis.
+
+        It is "" if no backlog is. If several are, it is the reason for the first one.
+        """
+        return next((refusal.reason for refusal in self._refusals.values()), "")
 
     def refusal(self, keys: OwnerKeys) -> str:
-        """Return why a backlog may not grow, or ""."""
+        """Return why writes to a backlog are being refused to leave memory for other services, or ""."""
         return self._refusals[keys].reason if keys in self._refusals else ""
 
     @asynccontextmanager
     async def admit(self, keys: OwnerKeys, size: Callable[[], int], nbytes: int) -> AsyncIterator[None]:
-        """Let the block add `nbytes` to a backlog. Raises `SpillReserveError`, or another `SpillError`."""
+        """Return a context manager that checks whether a backlog may grow by `nbytes`. Do the write inside it.
+
+        `size` returns the backlog's current size in bytes. Raises `SpillReserveError` if Redis is shared with other
+        services and its remaining memory is kept for smaller backlogs. It can also raise another `SpillError`.
+        """
         if not (self.is_shared and nbytes):
             yield
             return
@@ -82,7 +92,11 @@ class FairShare:
             yield
 
     async def run(self, user: str) -> NoReturn:
-        """Keep this service listed as `user`, look for others, and end the refusals that are no longer needed."""
+        """Keep this service registered in Redis under the name `user`, until cancelled.
+
+        Each round also checks whether other services share the Redis. If a backlog was denied memory, it is allowed to
+        grow again once there is room.
+        """
         while True:
             with suppress(SpillError):
                 command = scripts.PRESENCE.call([USERS_KEY], [user, PRESENCE_MS])

@@ -12,11 +12,14 @@ from forebay.spill.sharing.memory_gauge import read_memory
 from forebay.util.spill_usage import FILLING_PERCENT, SpillUsage, combined_usage
 
 RELIEVED_PERCENT = FILLING_PERCENT - 5
-"""The usage must fall below this before it is reported again, so that a steady level does not flood the log."""
+"""The percentage below which Redis' memory use must fall before it is reported as nearly full again.
+
+This keeps the warning from flooding the log.
+"""
 
 
 class FillMonitor:
-    """Keeps the latest reading of the fullest server."""
+    """Periodically measures the memory use of all Redis servers, and remembers that of the fullest one."""
 
     def __init__(self, topology: Topology) -> None:
         self.reading = SpillUsage()
@@ -29,7 +32,7 @@ class FillMonitor:
         self._listeners.append(listener)
 
     async def run(self) -> NoReturn:
-        """Read the memory until cancelled."""
+        """Measure Redis' memory use periodically until cancelled, and call the listeners when it gets nearly full."""
         while True:
             await asyncio.sleep(PROBE_INTERVAL)
             self.reading = await self._read()

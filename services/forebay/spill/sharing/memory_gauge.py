@@ -1,4 +1,4 @@
-"""Tracks the free memory of one Redis server between readings."""
+"""Estimates the free memory of one Redis server, so that it need not be measured before every write."""
 
 import asyncio
 from collections.abc import Iterator
@@ -12,13 +12,16 @@ from forebay.spill.redis.session import Channel
 from forebay.spill.sharing.reserve import ServerMemory
 
 MAX_AGE = 1.0
-"""Seconds for which a reading is used."""
+"""Maximum seconds for which a measurement of Redis' memory use is reused."""
 UNREAD_SHARE = 1 / 16
-"""Part of the free memory that may be written without another reading. Other services write meanwhile too."""
+"""The fraction of Redis' free memory that this service may fill before it measures the free memory again.
+
+The fraction is small, because other services may be filling the same memory.
+"""
 
 
 async def read_memory(server: RedisServer) -> ServerMemory:
-    """Ask a server for its memory. Raises `SpillError`."""
+    """Return a Redis server's memory use and limit, as INFO reports them. Raises `SpillError`."""
     (reply,) = await server.session().run(Channel.WORK, [("INFO", "memory", "keyspace")])
     if isinstance(reply, ResponseError):
         raise translate_error(reply, server)
@@ -26,24 +29,39 @@ async def read_memory(server: RedisServer) -> ServerMemory:
 
 
 class MemoryGauge:
-    """Subtracts this service's writes from the last reading, so that concurrent ones cannot all take the same room."""
+    """Estimates a Redis server's free memory: the last measurement minus this service's writes since then.
+
+    Without subtracting them, several concurrent writes could each appear to fit into the same free memory.
+    """
 
     def __init__(self, server: RedisServer) -> None:
         self.reading = ServerMemory(0, 0)
         self._server = server
         self._read_at = float("-inf")
         self._begun = self._ended = 0
-        """Bytes of all writes that have begun and ended."""
+        """Total bytes of all writes to Redis that have started.
+
+        `_ended` is the total for the writes that have finished.
+        """
         self._covered = 0
-        """Value of `_ended` when the reading was requested."""
+        """Total bytes of the writes that had completed before Redis' memory use was last measured.
+
+        The measurement already includes them, so they are not subtracted from the free memory again.
+        """
 
     @property
     def memory(self) -> ServerMemory:
-        """The memory once the writes in progress have ended."""
+        """An estimate of the Redis server's memory after all writes that have started.
+
+        It is the last measurement, with the size of later writes subtracted from the free memory.
+        """
         return self.reading._replace(free=self.reading.free - (self._begun - self._covered))
 
     async def refresh(self, nbytes: int) -> None:
-        """Read the memory again, unless the last reading is good enough for a write. Raises `SpillError`."""
+        """Measure the Redis server's memory again before a write of `nbytes`, if necessary.
+
+        The last measurement is reused while it is recent and little was written since. Raises `SpillError`.
+        """
         now = asyncio.get_running_loop().time()
         unread = self._begun - self._covered + nbytes
         if now - self._read_at < MAX_AGE and (not self.reading.limit or unread <= self.reading.free * UNREAD_SHARE):
@@ -55,7 +73,7 @@ class MemoryGauge:
 
     @contextmanager
     def writing(self, nbytes: int) -> Iterator[None]:
-        """Count a write that takes place in the block."""
+        """Count `nbytes` as a write to Redis that is in progress for the duration of the `with` block."""
         self._begun += nbytes
         try:
             yield

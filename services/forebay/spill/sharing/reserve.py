@@ -1,10 +1,12 @@
-"""Decides which backlogs may grow into the last part of a shared Redis server's memory (the reserve).
+"""Decides which backlogs may use the reserve, which is the last free memory of a shared Redis server.
 
-- Outside the reserve, every backlog may grow, so that a Spill is as useful shared as alone.
-- A backlog with a quarter of the memory is large, and stops at the reserve.
-- The limit falls as the reserve fills. Otherwise, a second backlog that is stuck would use it up.
-- A backlog is judged together with those of its service, each counted up to its own size. Many stuck backlogs therefore
-  stop like a single one, and a short one beside them goes on.
+- As long as the free memory exceeds the reserve, every backlog may grow. Sharing a Redis then imposes no limit.
+- A backlog that takes more than a quarter of the server's memory may not use the reserve.
+- That size limit gets lower as the reserve is used up. Otherwise, a smaller backlog whose receiver is stuck would take
+  the whole reserve.
+- The size that is compared with the limit includes the service's other backlogs, each counted only up to the size of
+  the backlog in question. Many stuck backlogs are therefore stopped as if they were one, while a short backlog of the
+  same service can still grow.
 """
 
 from collections.abc import Iterable, Mapping
@@ -17,14 +19,18 @@ RESERVE_SHARE = 1 / 8
 MAX_RESERVE = 32 * MEBIBYTE
 LARGE_SHARE = 1 / 4
 MAX_TIMES_FREE = 16
-"""Within the reserve, a backlog stops at this multiple of the free memory."""
+"""Once a shared Redis is nearly full, a backlog may grow only up to this many times the free memory.
+
+The service's other backlogs are added to its size for this check, but each counts at most as much as the backlog that
+wants to grow.
+"""
 
 
 class ServerMemory(NamedTuple):
     """The memory of one Redis server, in bytes."""
 
     limit: int
-    """0 if there is none."""
+    """The server's `maxmemory`, or 0 if it has no limit or is mainly used as a cache."""
     free: int
 
     @classmethod
@@ -39,20 +45,30 @@ class ServerMemory(NamedTuple):
 
     @property
     def reserve(self) -> int:
-        """Size of the part that only small backlogs may use."""
+        """Bytes of the Redis server's memory that are reserved for small backlogs.
+
+        Large backlogs may not grow once free memory falls below this amount.
+        """
         return min(int(self.limit * RESERVE_SHARE), MAX_RESERVE)
 
     def allows(self, added: int, size: int, sizes: Iterable[int]) -> bool:
-        """Return whether a backlog of `size` may grow by `added`. `sizes` are those of all its service's backlogs."""
+        """Return whether the Redis server has room for a backlog of `size` bytes to grow by `added` bytes.
+
+        `sizes` lists the sizes of all backlogs of the same service. When memory is low, only small backlogs may grow.
+        """
         left = self.free - added
         if not self.limit or left >= self.reserve:
             return True
-        weight = sum([each if each < size else size for each in sizes])  # faster than min()
+        weight = sum([other if other < size else size for other in sizes])  # faster than min()
         return weight <= min(self.limit * LARGE_SHARE, MAX_TIMES_FREE * max(0, left))
 
 
 def _is_cache(info: Mapping[str, str]) -> bool:
-    """Return whether the server is always nearly full, because it evicts most of its keys only when it needs room."""
+    """Return whether the Redis server is mainly used as a cache, judging by its INFO fields.
+
+    That is so if most of its keys have an expiry time and may be evicted. Such a server always looks nearly full, but
+    can make room when needed.
+    """
     if not evicts_expiring_keys(info.get("maxmemory_policy", "")):
         return False
     keys = expiring = 0

@@ -1,4 +1,4 @@
-"""Reads the packed streams of a Redis queue (spool), a block at a time."""
+"""Reads the streams of a Redis queue that consist of compressed blocks, one block at a time."""
 
 from collections.abc import Callable
 from typing import NamedTuple
@@ -12,48 +12,67 @@ from forebay.spill.redis.slot_router import check_replies
 from forebay.spill.spool.removed_positions import RemovedPositions
 
 CACHED_BLOCKS = 3
-"""The heads of the resend stream, the backlog and the deferred queue, which the limits examine repeatedly."""
+"""Number of decompressed blocks to cache.
+
+That is one each for the stream being delivered, the backlog and the deferred (retry) queue.
+"""
 
 
 class EntryLayout(NamedTuple):
-    """Describes entries that begin with a binary header, from which their owner can rebuild the rest."""
+    """Tells how to rebuild a whole queue entry from its fixed-size header.
+
+    If a service supplies this, compactions can save memory by storing only the headers.
+    """
 
     header_bytes: int
     restore: Callable[[list[bytes]], list[bytes]]
-    """Rebuilds the entries that have only zeros after the header, without changing their lengths."""
+    """A function that rebuilds queue entries from their headers.
+
+    It receives entries in which a compaction may have zeroed the bytes after the header, and returns complete entries
+    of the same lengths.
+    """
 
 
 class DecodedBlock(NamedTuple):
-    """A block, with all of the entries that it was written with."""
+    """The queue entries of one compressed block from Redis, after decompression.
+
+    A block never changes, so this includes entries that have since been removed from the queue.
+    """
 
     first: int
-    """Position of the first entry."""
+    """The position of the block's first entry among all entries of its Redis stream, counted from 1."""
     entries: list[Entry]
 
 
 class _CachedBlock(NamedTuple):
     block: DecodedBlock
     after: int
-    """No entry between this position and the block is left."""
+    """The lowest entry position from which a read may use this cached block.
+
+    All entries between that position and the block have been removed, so such a read would reach this block first.
+    """
 
 
 class BlockReader:
-    """Decodes blocks, and keeps the current one of each stream until it is used up."""
+    """Reads and decompresses the blocks of a Redis queue, and caches each stream's current block."""
 
     def __init__(self, lease_holder: LeaseHolder) -> None:
         self.layout: EntryLayout | None = None
         self._lease_holder = lease_holder
         self._cache: dict[int, _CachedBlock] = {}
-        """By segment ID, least recently used first."""
+        """The cached block of each segment ID, least recently used first."""
 
     def clear(self) -> None:
-        """Forget all blocks, because the streams may have changed."""
+        """Empty the cache of decompressed blocks. Call this when the queue's Redis streams may have changed."""
         self._cache.clear()
 
     async def read(
         self, stream: str, segment: int, removed: RemovedPositions, after: bytes | None, count: int
     ) -> list[Entry]:
-        """Return the next `count` entries after an ID, or fewer at the end of the stream."""
+        """Return up to `count` queue entries that follow the ID `after` in a compressed Redis stream.
+
+        Fewer are returned only at the end of the stream. Entries listed in `removed` are skipped.
+        """
         found: list[Entry] = []
         while len(found) < count:
             block, entries = await self.next_block(stream, segment, removed, after)
@@ -68,7 +87,10 @@ class BlockReader:
     async def next_block(
         self, stream: str, segment: int, removed: RemovedPositions, after: bytes | None
     ) -> tuple[DecodedBlock | None, list[Entry]]:
-        """Return the first block that has entries left after an ID, and those entries."""
+        """Find the first compressed block that still has entries after the stream ID `after`.
+
+        Return it with those entries, or (None, []) at the end of the stream.
+        """
         passed = blocks.position(after) if after else 0
         cached = self._cache.pop(segment, None)
         block = cached.block if cached and cached.after <= passed else await self.fetch(stream, after)
@@ -81,10 +103,12 @@ class BlockReader:
         return None, []
 
     async def fetch(self, stream: str, after: bytes | None, *, inclusive: bool = False) -> DecodedBlock | None:
-        """Return the block of the entry that follows an ID, if any; with `inclusive`, that of the ID itself.
+        """Read and decompress the block that holds the first entry after the stream ID `after`, or return None.
 
-        A damaged block counts as data that Redis has lost: it is deleted, and this raises `LeaseLostError`, so that the
-        next `load` reports the loss.
+        With `inclusive`, read the block that holds the entry `after` itself.
+
+        A damaged block is deleted from Redis, and `LeaseLostError` is raised. The caller must then load the queue
+        again, which reports the block's entries as lost.
         """
         start = after if inclusive and after else start_after(after)
         (reply,) = check_replies(await self._lease_holder.run([("XRANGE", stream, start, "+", "COUNT", 1)]))

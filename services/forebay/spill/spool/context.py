@@ -27,7 +27,7 @@ MAX_RELOADS = 5
 
 
 class SpoolHost(Protocol):
-    """The part of `Spill` that spools and timetables use."""
+    """The interface through which Redis queues and schedules use the client (`Spill`) that created them."""
 
     metrics: SpillMetrics
     losses: LossTracker
@@ -35,29 +35,41 @@ class SpoolHost(Protocol):
     label: Callable[[str], str]
 
     async def register(self, owner: str) -> None:
-        """Add an owner to the registry."""
+        """Add a backlog's owner to the Redis set that lists the service's backlogs."""
 
     async def unregister(self, owner: str) -> None:
-        """Remove an owner from the registry."""
+        """Remove the backlog named `owner` from the Redis set that lists the service's backlogs."""
 
     def admit(self, keys: OwnerKeys, size: Callable[[], int], nbytes: int) -> AbstractAsyncContextManager[None]:
-        """Let the block add `nbytes` to an owner's memory, which `size` returns. Raises `SpillError`."""
+        """Return a context manager that permits a write of `nbytes` to a backlog, if Redis has room for it.
+
+        `size` returns the backlog's current size in bytes. Raises `SpillError`.
+        """
 
     def refused(self, error: SpillFullError) -> None:
         """Record that Redis refused a write because it is full."""
 
 
 class Removal(NamedTuple):
-    """The removal of entries from a packed segment."""
+    """A prepared request to remove queue entries from a compressed Redis stream.
+
+    It has the argument for the Lua script, and the stream's compression metadata after the removal.
+    """
 
     argument: str
-    """Its description for a script."""
+    """The JSON argument that tells a Lua script which entries to remove from the compressed stream."""
     packing: Packing
-    """The segment's packing afterwards, if no block is deleted."""
+    """What the segment's compression metadata will be after the removal.
+
+    It is accurate only if the removal does not delete a whole block.
+    """
 
 
 class SpoolContext:
-    """Shared by the writer, resender and limit enforcer of one spool, which run one at a time."""
+    """The state of one Redis queue that its writing, reading and limit-enforcing components share.
+
+    Those components run one at a time.
+    """
 
     def __init__(self, keys: OwnerKeys, settings: SpoolSettings, lease_holder: LeaseHolder, host: SpoolHost) -> None:
         self.keys = keys
@@ -70,11 +82,17 @@ class SpoolContext:
         self.blocks = BlockReader(lease_holder)
 
     async def run(self, *commands: Command, channel: Channel = Channel.WORK) -> list[Reply]:
-        """Run commands under the lease. Raises the `SpillError` for any error reply."""
+        """Run Redis commands on the server that granted this queue's lease, and return their replies.
+
+        Raises the matching `SpillError` if any reply is an error.
+        """
         return check_replies(await self.lease_holder.run(commands, channel))
 
     def durable(self, channel: Channel = Channel.WORK) -> Durable:
-        """Return a handle for all writes so far, the last of which used `channel`."""
+        """Return a handle with which to wait until all writes to this queue so far are on Redis' disk.
+
+        `channel` says which connection to Redis the last write was sent on.
+        """
         result = self.lease_holder.result
         if result is None or (channel is Channel.APPEND and self.host.always_durable):
             return Durable()
@@ -89,7 +107,7 @@ class SpoolContext:
         return failure
 
     async def entries(self, stream: str, after: bytes | None, count: int) -> list[Entry]:
-        """Return at most `count` entries of a stream without blocks that follow the ID `after`."""
+        """Read up to `count` entries that follow the ID `after` from an uncompressed Redis stream."""
         if count < 1:
             return []
         start = start_after(after)
@@ -97,13 +115,20 @@ class SpoolContext:
         return parse_entries(reply)
 
     async def read(self, stream: str, segment: Segment, after: bytes | None, count: int) -> list[Entry]:
-        """Return at most `count` entries of a segment that follow the ID `after`."""
+        """Read up to `count` entries that follow the ID `after` from one of the queue's Redis streams.
+
+        If `segment` says that the stream is compressed, the entries are decompressed.
+        """
         if segment.packing:
             return await self.blocks.read(stream, segment.id, segment.packing.removed, after, count)
         return await self.entries(stream, after, count)
 
     def removal(self, segment: Segment, packing: Packing, entry_ids: Sequence[bytes], size: int) -> Removal:
-        """Describe the removal of entries, of `size` bytes in total, from a packed segment."""
+        """Prepare the removal of entries from a compressed Redis stream, without changing Redis yet.
+
+        `size` is the total size of the entries in bytes. The result has the argument for the Lua script, and the
+        stream's new metadata.
+        """
         checkpoint = self.metadata.checkpoint if segment is self.metadata.resend else None
         removed = packing.removed.plus(map(position, entry_ids), position(checkpoint) if checkpoint else 0)
         fields = {"before": segment.entries, "entries": len(entry_ids), "bytes": size, "removed": removed}
@@ -117,7 +142,11 @@ class SpoolContext:
         return self.keys.stream(segment.kind, segment.id)
 
     def target_segment(self, kind: Kind) -> tuple[list[str], list[Argument]]:
-        """Return the keys and arguments with which a script finds or opens the segment to append to."""
+        """Return the keys and arguments that tell a Lua script which Redis stream to append entries to.
+
+        `kind` selects the backlog, the deferred entries or the dead letters. The result also names the next stream, in
+        case the script has to start a new one.
+        """
         if kind is Kind.DEAD:
             return [self.keys.meta, self.keys.dead, self.keys.dead], [kind, "X", "X", 0, 0]
         next_id = self.metadata.last + 1
@@ -128,11 +157,14 @@ class SpoolContext:
 
     @property
     def outdated(self) -> bool:
-        """Whether a compaction has changed the segment list since it was read."""
+        """Whether a compaction has replaced streams of this queue since its metadata was last read."""
         return self.lease_holder.generation > self.metadata.generation
 
     async def reload(self) -> None:
-        """Reread the metadata, after a lost reply or a compaction."""
+        """Read the queue's metadata from Redis again, because the cached copy may be out of date.
+
+        That happens when a reply from Redis was lost, or a compaction has changed the queue.
+        """
         (flat,) = await self.run(("HGETALL", self.keys.meta))
         self.lease_holder.confirm(flat)
         before, self.metadata = self.metadata.resend, SpoolMetadata.parse(flat)

@@ -19,7 +19,11 @@ class DeadLetter(NamedTuple):
     time: int
     """Time of dead-lettering, in milliseconds since the epoch."""
     id: bytes = b""
-    """Stream ID: in the resend stream when dead-lettering from there, in the dead-letter stream when listed."""
+    """The Redis stream ID of the entry.
+
+    When storing a dead letter, it is the ID in the stream being delivered, from which the entry is moved. When listing
+    dead letters, it is the ID in the dead-letter stream.
+    """
 
     def encode(self) -> bytes:
         """Serialize as time, tries and reason length (>QHH), followed by the reason and the entry."""

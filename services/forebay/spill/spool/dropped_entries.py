@@ -1,4 +1,7 @@
-"""Reads the entries that compactions dropped, so that the service can release the resources they refer to."""
+"""Reads the entries that compactions have dropped from a Redis queue.
+
+The service needs them to free the data that they refer to, such as stored articles.
+"""
 
 from forebay.spill.compaction.staging import DROPPED_PER_ENTRY
 from forebay.spill.keys import start_after
@@ -8,19 +11,26 @@ from forebay.spill.spool.limits import Dropped
 
 
 class DroppedEntryReader:
-    """Returns dropped entries, oldest compaction first, and deletes them on request."""
+    """Reads the entries that compaction jobs have dropped from a queue, starting with the oldest job.
+
+    They are kept in separate Redis streams so that the service can free the data that they refer to, such as article
+    bodies. After that, it deletes those streams with `forget`.
+    """
 
     def __init__(self, context: SpoolContext) -> None:
         self._context = context
         self._finished: set[int] = set()
-        """Streams that were read to the end."""
+        """The IDs of the streams of dropped entries that have been read completely, and that `forget` may delete."""
         self._cursor: bytes | None = None
-        """Last ID read from the current stream."""
+        """The ID of the last entry that was read from the current Redis stream of dropped entries."""
         self._buffer: list[bytes] = []
-        """Entries read from it and not yet returned."""
+        """Entries read from the current stream and not yet returned."""
 
     async def read(self, count: int) -> Dropped | None:
-        """Return at most `count` further entries of one stream, or None if all were read."""
+        """Return the next `count` or fewer entries that compactions have dropped, or None if none are left.
+
+        The entries of one call all come from the same Redis stream.
+        """
         context = self._context
         for dropped_stream in list(context.metadata.dropped_streams):
             if dropped_stream.id in self._finished:
@@ -39,7 +49,10 @@ class DroppedEntryReader:
         return None
 
     async def _read(self, stream: str, count: int) -> None:
-        """Refill the buffer. Each stream entry packs many dropped entries as its fields."""
+        """Read about `count` dropped queue entries from a Redis stream into the buffer.
+
+        Each Redis stream entry holds many dropped entries, one in each field.
+        """
         start = start_after(self._cursor)
         (reply,) = await self._context.run(("XRANGE", stream, start, "+", "COUNT", max(1, count // DROPPED_PER_ENTRY)))
         for self._cursor, fields in reply:
@@ -51,7 +64,7 @@ class DroppedEntryReader:
             self._buffer = [entry.data for entry in block.entries]
 
     async def forget(self) -> None:
-        """Delete the streams that were read to the end."""
+        """Delete each Redis stream of dropped entries once `read` has returned all of its entries."""
         context = self._context
         while context.metadata.dropped_streams and context.metadata.dropped_streams[0].id in self._finished:
             number = context.metadata.dropped_streams[0].id

@@ -1,4 +1,7 @@
-"""Estimates the memory that a spool takes in Redis. The documented ACL does not allow MEMORY USAGE."""
+"""Estimates how much Redis memory a queue takes.
+
+It cannot be measured with MEMORY USAGE, because the documented ACL for the Redis user does not allow that command.
+"""
 
 from typing import NamedTuple
 
@@ -7,13 +10,19 @@ from forebay.spill.spool.metadata import SpoolMetadata
 ENTRY_OVERHEAD = 14
 """Bytes that a stream adds to each entry, for its ID and its lengths."""
 NODE_BYTES = 4096
-"""A stream grows by nodes of this size. Redis allocates the last one in full, however little it holds."""
+"""The size in bytes of the nodes in which Redis stores a stream's entries.
+
+The last node takes this much memory even if it is nearly empty.
+"""
 STREAM_OVERHEAD = 250
 MIN_STREAM_MEMORY = NODE_BYTES + STREAM_OVERHEAD
 
 
 def stream_memory(length: int, nbytes: int) -> int:
-    """Return the approximate memory of a stream with `length` entries or blocks that have `nbytes` in all."""
+    """Return the approximate bytes of Redis memory that a stream takes.
+
+    `length` is its number of entries or compressed blocks, and `nbytes` is their total size.
+    """
     if length <= 0:
         return 0
     size = nbytes + length * ENTRY_OVERHEAD
@@ -23,26 +32,30 @@ def stream_memory(length: int, nbytes: int) -> int:
 
 
 def spool_memory(metadata: SpoolMetadata) -> int:
-    """Return the approximate bytes of all streams. Those that are packed count with the size of their blocks."""
-    segments = sum(stream_memory(each.length, each.stored_bytes) for each in metadata.segments())
+    """Return the approximate bytes of Redis memory that all streams of a queue take.
+
+    Compressed streams count with their compressed size.
+    """
+    segments = sum(stream_memory(segment.length, segment.stored_bytes) for segment in metadata.segments())
     return segments + stream_memory(metadata.dead.entries, metadata.dead.bytes)
 
 
 class PackingState(NamedTuple):
-    """What packing can do, and has done, for the memory of a backlog."""
+    """How much of a backlog's memory can still be compressed into blocks, and how much compression has saved."""
 
     packable: int
-    """Memory of the entries that a compaction could pack."""
+    """Bytes of memory taken by the entries that a compaction could compress."""
     saved: int
-    """Additional memory that the packed entries would take unpacked."""
+    """Additional bytes of memory that the compressed entries would take without compression."""
 
 
 def spool_packing_state(metadata: SpoolMetadata) -> PackingState:
-    """Return the approximate effect of packing on a spool."""
-    unpacked = sum(stream_memory(each.entries, each.bytes) for each in metadata.packable)
-    packed = [each for each in metadata.segments() if each.packing]
+    """Return roughly how much of a Redis queue can still be compressed, and how much compression has saved."""
+    unpacked = sum(stream_memory(segment.entries, segment.bytes) for segment in metadata.packable)
+    packed = [segment for segment in metadata.segments() if segment.packing]
     saved = sum(
-        stream_memory(each.entries, each.bytes) - stream_memory(each.length, each.stored_bytes) for each in packed
+        stream_memory(segment.entries, segment.bytes) - stream_memory(segment.length, segment.stored_bytes)
+        for segment in packed
     )
     # The blocks need a stream too.
     return PackingState(max(0, unpacked - MIN_STREAM_MEMORY), max(0, saved))

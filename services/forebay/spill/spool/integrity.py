@@ -1,11 +1,15 @@
-"""Verifies the metadata of a Redis queue (spool) against its streams, and repairs it after Redis lost data.
+"""Compares a Redis queue's metadata with its streams, and repairs it if Redis has lost data.
 
-- The generation has advanced: a compaction has replaced streams. That is no loss, and the metadata is reloaded.
-- A stream's length differs from its record, or a script has missed entries: the lease is voided. The next `load`
-  counts what is left, so that it can be delivered, and reports the difference as lost.
-- The turn counter is lower than under the previous lease: Redis has returned to an earlier state. That is reported
-  even if the metadata and the streams agree.
-- A stream has outlived its record: it is listed again, because its entries may never have been delivered.
+These differences can be found:
+
+- The list of streams has a newer version number (generation). A compaction has replaced streams and nothing is lost, so
+  the metadata is just read again.
+- A stream's length differs from the metadata, or a Lua script found entries missing. The lease is invalidated. The next
+  `load` counts the remaining entries so that they can be delivered, and reports the others as lost.
+- The queue's write counter is lower than under the previous lease. Redis has returned to an earlier state, which is
+  reported even if the metadata and the streams agree.
+- A stream exists that the metadata no longer lists. It is added again, because its entries may never have been
+  delivered.
 """
 
 import json
@@ -24,18 +28,29 @@ from forebay.spill.spool.removed_positions import RemovedPositions
 RECOUNT_BATCH = 256
 """Entries read at once to measure a damaged stream."""
 MISSING = b"missing"
-"""Field of `meta` in which scripts count the entries that a stream lacked when they removed it."""
+"""The name of the field in a queue's metadata hash that counts lost entries.
+
+When a Lua script removes a stream that is shorter than the metadata says, it adds the difference to this field.
+"""
 
 
 class SpoolIntegrity:
-    """Used under the spool's lock. A check costs one XLEN per stream; only damaged streams are read."""
+    """Compares a Redis queue's metadata with its streams, and repairs the metadata if they differ.
+
+    The caller must hold the queue's lock. A check needs only one XLEN command per stream, and a stream's entries are
+    read only if it is damaged.
+    """
 
     def __init__(self, owner: str, context: SpoolContext) -> None:
         self._owner = owner
         self._context = context
 
     async def verify(self) -> SpoolMetadata:
-        """Void the lease if Redis does not hold what the metadata in memory lists. Return the metadata in Redis."""
+        """Check whether Redis has lost any of the queue's entries, and return the metadata stored in Redis.
+
+        The check compares the stream lengths with the cached metadata. After a loss, the queue's lease is invalidated,
+        so that the queue must be loaded again.
+        """
         context = self._context
         expected = self._lengths(context.metadata)
         lengths, meta = await self._read_lengths(list(expected))
@@ -48,9 +63,12 @@ class SpoolIntegrity:
         return stored
 
     async def reconcile(self, stored: SpoolMetadata, previous: SpoolMetadata) -> SpoolMetadata:
-        """Make the metadata match the streams, report any loss, and return the result.
+        """Correct the queue's metadata to match its Redis streams, and return the corrected metadata.
 
-        `previous` is the metadata of the previous lease. It lists streams that may have outlived their record in Redis.
+        Any lost entries are reported.
+
+        `stored` is the metadata now in Redis. `previous` is the copy that this process had cached under its previous
+        lease. That copy helps to find streams that still exist but are missing from `stored`.
         """
         rolled_back = stored.turn < previous.turn and previous.entries > 0
         missing = 0
@@ -81,9 +99,9 @@ class SpoolIntegrity:
         return self._context.keys.stream(segment.kind, segment.id)
 
     def _lengths(self, metadata: SpoolMetadata) -> dict[str, int]:
-        """Return the length that each stream should have."""
+        """Return the length that each of the queue's Redis streams should have according to `metadata`."""
         keys = self._context.keys
-        queued = {self._stream(each): each.length for queue in metadata.queues.values() for each in queue}
+        queued = {self._stream(segment): segment.length for queue in metadata.queues.values() for segment in queue}
         return {
             keys.resend: metadata.resend.length if metadata.resend else 0,
             keys.dead: metadata.dead.entries,
@@ -91,18 +109,25 @@ class SpoolIntegrity:
         }
 
     async def _read_lengths(self, streams: list[str]) -> tuple[dict[str, int], Sequence[bytes]]:
-        """Return the stream lengths and `meta`, which is read last so that it reveals a concurrent compaction."""
+        """Return the length of each Redis stream, and the queue's metadata hash.
+
+        The metadata is read last, so that it shows whether a compaction replaced streams while the lengths were read.
+        """
         context = self._context
         *lengths, meta = await context.run(*[("XLEN", stream) for stream in streams], ("HGETALL", context.keys.meta))
         context.lease_holder.confirm(meta)
         return dict(zip(streams, lengths, strict=True)), meta
 
     def _with_unlisted(self, stored: SpoolMetadata, previous: SpoolMetadata, lengths: dict[str, int]) -> SpoolMetadata:
-        """Add the streams that exist although the metadata does not list them."""
+        """Return the metadata `stored`, extended by the streams that it has lost track of.
+
+        These are the streams that only the `previous` metadata lists, and a stream being delivered that exists in Redis
+        but is not listed.
+        """
         metadata = replace(stored, queues={}, last=max(stored.last, previous.last))
-        listed = {each.id for each in stored.segments()}
+        listed = {segment.id for segment in stored.segments()}
         for kind, queue in stored.queues.items():
-            unlisted = [each for each in previous.queues[kind] if each.id not in listed]
+            unlisted = [segment for segment in previous.queues[kind] if segment.id not in listed]
             metadata.queues[kind] = queue + unlisted
         if stored.resend is None and lengths[self._context.keys.resend]:
             metadata.last += 1
@@ -110,7 +135,10 @@ class SpoolIntegrity:
         return metadata
 
     async def _recount(self, metadata: SpoolMetadata, lengths: dict[str, int]) -> SpoolMetadata:
-        """Return metadata with the true counts and without empty segments."""
+        """Return a copy of the queue's metadata whose entry counts and sizes match the actual Redis streams.
+
+        Empty streams are left out of it.
+        """
         keys = self._context.keys
 
         async def counted(segment: Segment, stream: str, after: bytes | None = None) -> Segment | None:
@@ -122,8 +150,8 @@ class SpoolIntegrity:
 
         actual = replace(metadata, queues={})
         for kind, queue in metadata.queues.items():
-            kept = [found for each in queue if (found := await counted(each, self._stream(each)))]
-            actual.queues[kind] = [replace(each, closed=True) for each in kept[:-1]] + kept[-1:]
+            kept = [found for segment in queue if (found := await counted(segment, self._stream(segment)))]
+            actual.queues[kind] = [replace(segment, closed=True) for segment in kept[:-1]] + kept[-1:]
         if metadata.resend:
             actual.resend = await counted(metadata.resend, keys.resend, metadata.checkpoint)
             actual.checkpoint = metadata.checkpoint if actual.resend else None
@@ -132,7 +160,11 @@ class SpoolIntegrity:
         return actual
 
     async def _measure_blocks(self, stream: str, segment: Segment, after: bytes | None) -> Packing | None:
-        """Return the packing of a stream after an id, or None if it has no blocks. Its record may have been lost."""
+        """Return the number and total size of the compressed blocks after the ID `after` in a Redis stream.
+
+        Return None if there are none. The blocks are read from the stream itself, because its metadata may have been
+        lost.
+        """
         count = stored = 0
         while True:
             (reply,) = await self._context.run(("XRANGE", stream, start_after(after), "+", "COUNT", 1))
@@ -146,7 +178,10 @@ class SpoolIntegrity:
     async def _measure(
         self, read: Callable[[bytes | None, int], Awaitable[list[Entry]]], after: bytes | None
     ) -> tuple[Depth, int]:
-        """Return the size of a stream after an id, and the time of its first entry in milliseconds."""
+        """Count and measure the entries of a Redis stream that follow the ID `after`.
+
+        Return their number and size, and the append time of the first one in milliseconds.
+        """
         depth, oldest = Depth(), 0
         while entries := await read(after, RECOUNT_BATCH):
             depth += Depth(len(entries), sum(len(entry.data) for entry in entries))
@@ -155,7 +190,7 @@ class SpoolIntegrity:
         return depth, oldest
 
     async def _replace(self, stored: SpoolMetadata, actual: SpoolMetadata) -> bool:
-        """Write the corrected metadata. Returns False if a compaction came first."""
+        """Write the corrected queue metadata to Redis. Return False if a compaction has changed the queue meanwhile."""
         context = self._context
         lengths = self._lengths(actual)
         empty = [stream for stream in self._lengths(stored) if not lengths.get(stream)]

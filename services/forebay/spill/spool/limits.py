@@ -1,10 +1,12 @@
 """Enforces the size and age limits of a Redis queue (spool) by dropping its oldest entries.
 
-- The oldest entry is chosen by its append time, among the resend stream, the backlog and the deferred queue.
-- An entry that has been read stays, because the receiver may already have it. Dead letters are not dropped here.
-- The size limit spares the newest entry, so that one which exceeds the limit alone is not dropped on arrival.
-- Sizes are those before packing, so a compaction does not change what a limit drops.
-- Dropped entries are returned to the service, which counts them and releases what they refer to.
+- The oldest entry is the one appended first, whether it is in the backlog, the deferred (retry) queue or the stream
+  being delivered.
+- An entry that was already read for delivery is kept, because the receiver may have it. Dead letters are kept too.
+- The size limit never drops the newest entry. Otherwise, an entry larger than the limit would be dropped as soon as it
+  arrived.
+- The limit applies to uncompressed sizes, so compressing a queue does not change which entries are dropped.
+- Dropped entries are returned to the service, which counts them and frees the data that they refer to.
 """
 
 from bisect import bisect_left
@@ -24,34 +26,46 @@ if TYPE_CHECKING:
 
 
 class Dropped(NamedTuple):
-    """Entries removed by a limit or a compaction. The caller releases the resources they refer to."""
+    """Entries that were dropped from a Redis queue by a size limit, an age limit or a compaction.
+
+    The caller must free any data that the entries refer to, such as stored articles.
+    """
 
     reason: Reason
     entries: list[bytes]
     kind: Kind
-    """The stream they were in: BACKLOG, DEFERRED or RESEND."""
+    """Where the entries were: in the backlog, the deferred queue, or the stream being delivered (RESEND)."""
 
 
 class OldestEntry(NamedTuple):
-    """Location of the oldest entry that may be dropped."""
+    """Locates the next entry that a size or age limit would drop from one of a queue's Redis streams."""
 
     since: int
-    """Append time in milliseconds since the epoch, by Redis' clock."""
+    """The time at which the entry was appended to the queue, in milliseconds since the epoch by Redis' clock."""
     kind: Kind
     segment: Segment
     stream: str
     after: bytes | None
-    """ID of the last entry that is in use, if any."""
+    """The Redis stream ID up to which entries have been read for delivery, or None if none have.
+
+    A limit may drop only the entries after this ID.
+    """
 
 
 class LimitEnforcer:
-    """Drops the oldest entries, except those that were read and are awaiting acknowledgement."""
+    """Drops a Redis queue's oldest entries when the queue exceeds its size or age limit.
+
+    Entries that were read and await acknowledgement are never dropped.
+    """
 
     def __init__(self, context: SpoolContext) -> None:
         self._context = context
 
     async def enforce(self, count: int) -> Dropped | None:
-        """Drop at most `count` entries for one exceeded limit. Return None if no limit is exceeded."""
+        """Drop up to `count` of the oldest entries if the queue exceeds its size or age limit.
+
+        Return the dropped entries, or None if nothing was dropped.
+        """
         settings = self._context.settings
         if settings.limit_bytes is not None and (dropped := await self._over_bytes(settings.limit_bytes, count)):
             self._context.metrics.dropped_bytes += len(dropped.entries)
@@ -62,7 +76,10 @@ class LimitEnforcer:
         return None
 
     async def trim(self, choose: Callable[[list[bytes]], int], count: int) -> Dropped | None:
-        """Drop as many first entries of a stream as `choose` returns. See `Spool.trim`."""
+        """Drop some of the queue's oldest entries, letting the caller decide how many.
+
+        `choose` receives up to `count` of the oldest entries of one Redis stream, and returns how many of them to drop.
+        """
         context = self._context
         for _ in range(MAX_RELOADS):
             heads, _ = await self._heads()
@@ -102,10 +119,16 @@ class LimitEnforcer:
         return await self._drop("limit-age", heads[0], count, before=before)
 
     async def _heads(self) -> tuple[list[OldestEntry], int]:
-        """Return the location of the first entry of each kind of stream, oldest first, and Redis' current time."""
+        """Locate the entries that a limit would drop next, and return them with Redis' time in milliseconds.
+
+        There is at most one each from the backlog, the deferred entries and the stream being delivered. The oldest
+        comes first.
+        """
         context = self._context
         queues = [context.metadata.oldest(Kind.BACKLOG), context.metadata.oldest(Kind.DEFERRED)]
-        candidates = [OldestEntry(0, each.kind, each, context.stream(each), None) for each in queues if each]
+        candidates = [
+            OldestEntry(0, segment.kind, segment, context.stream(segment), None) for segment in queues if segment
+        ]
         if resend := context.metadata.resend:
             candidates.append(OldestEntry(0, Kind.RESEND, resend, context.keys.resend, context.window.cursor))
         plain = [head for head in candidates if not head.segment.packing]
@@ -118,7 +141,10 @@ class LimitEnforcer:
         return found, int(clock[0]) * 1000 + int(clock[1]) // 1000
 
     async def _first_entries(self, oldest: OldestEntry, count: int) -> list[Entry]:
-        """Return at most `count` entries, as many as one drop can remove."""
+        """Read up to `count` entries from a Redis stream, starting at the entry that `oldest` locates.
+
+        If the stream is compressed, reading stops at the end of the first block.
+        """
         context, segment = self._context, oldest.segment
         if not segment.packing:
             return await context.entries(oldest.stream, oldest.after, count)
@@ -128,7 +154,11 @@ class LimitEnforcer:
     async def _drop(
         self, reason: Reason, oldest: OldestEntry, max_entries: int, *, min_bytes: int = 0, before: int = 0
     ) -> Dropped | None:
-        """Drop at most `max_entries`: if given, only enough for `min_bytes`, or those appended `before` a time."""
+        """Drop up to `max_entries` of a stream's oldest entries, and return them, or None if none was dropped.
+
+        If `min_bytes` is set, stop once that many bytes have been dropped. If `before` is set, drop only entries that
+        were appended before that time.
+        """
         if packing := oldest.segment.packing:
             chosen = await self._first_entries(oldest, max_entries)
             entries = await self._drop_packed(oldest, packing, _within(chosen, min_bytes, before))
@@ -163,7 +193,10 @@ class LimitEnforcer:
         return [entry.data for entry in chosen]
 
     async def _run(self, script: scripts.Script, oldest: OldestEntry, arguments: list["Argument"]) -> Reply:
-        """Run a script on the oldest entry's segment. Return None if the metadata was outdated."""
+        """Run a Lua script on the Redis stream that contains `oldest`, and return the script's reply.
+
+        If the script finds the cached metadata outdated, reload the metadata and return None.
+        """
         context = self._context
         args = [context.lease_holder.token, context.metadata.generation, oldest.kind, oldest.segment.id, *arguments]
         (reply,) = await context.run(script.call([context.keys.meta, oldest.stream], args))
@@ -174,7 +207,11 @@ class LimitEnforcer:
 
 
 def _within(entries: list[Entry], min_bytes: int, before: int) -> list[Entry]:
-    """Apply the conditions of `LimitEnforcer._drop` to the first entries of a stream."""
+    """Return the entries at the start of the list that a limit should drop.
+
+    If `before` is set, select the entries that were appended before that time. Otherwise, if `min_bytes` is set, select
+    just enough entries to total that many bytes. If both are 0, select all entries.
+    """
     if before:
         return list(takewhile(lambda entry: _append_time(entry) < before, entries))
     if min_bytes:

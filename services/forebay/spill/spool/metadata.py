@@ -1,18 +1,22 @@
-"""In-memory state of a Redis queue (spool): a copy of its `meta` hash, and the entries awaiting acknowledgement.
+"""The in-memory state of a Redis queue: its metadata, and the entries that await acknowledgement.
 
-These fields of `meta` concern packed streams:
+The metadata is a copy of the queue's `meta` hash in Redis. The following fields of that hash matter when a compaction
+job compresses streams into blocks. N is the ID of a stream (segment).
 
-- `N:entries`, `N:bytes`: the remaining entries of segment N and their size before packing, as for any segment.
-- `N:opened`: `packed:` and the time. Releases before 0.7.0 cannot parse it, and so refuse the whole spool. A packed
-  stream of dropped entries has that prefix in `N:kind`.
-- `N:blocks`, `N:stored`: the length of the stream, and the size of its blocks.
-- `N:removed`: the positions of the entries that were dropped or moved, as ranges: `1-500 502-502`.
-- `N:incompressible`: a job has found that packing the segment frees too little. Earlier releases ignore it.
-- `reader`: the lease whose holder can read blocks. A job packs only while this equals `lease`, and has not expired.
-- `header`: the size of the header from which the holder can rebuild an entry, or 0.
-- `name`: the name by which users know the backlog.
-- `split:wanted`, `split:done`: the last resend segment whose unread end a job has asked for, and the last one that the
-  holder has returned to the backlog.
+- `N:entries`, `N:bytes`: the number and uncompressed size of the stream's remaining entries. Every stream has these.
+- `N:opened`: the stream's creation time, prefixed with `packed:` if it is compressed. Releases before 0.7.0 cannot read
+  blocks; they fail on this prefix and refuse the whole queue. A compressed stream of dropped entries has the prefix in
+  `N:kind` instead.
+- `N:blocks`, `N:stored`: the number of blocks in the stream, and their total size.
+- `N:removed`: the positions of the entries that were dropped or moved out of the blocks, as ranges: `1-500 502-502`.
+- `N:incompressible`: set if a job found that compressing the stream saves too little. Earlier releases ignore it.
+- `reader`: the ID of a lease whose holder can read blocks. A job compresses only while this is the current, unexpired
+  lease.
+- `header`: the size of an entry's header, if the service can rebuild the rest of the entry from it; otherwise 0.
+- `name`: the backlog's display name.
+- `split:wanted`: the ID of the stream being delivered, when a job asks the service to move its unread end back to the
+  backlog.
+- `split:done`: the ID of the last stream for which the service has done that.
 """
 
 from collections import deque
@@ -29,12 +33,20 @@ from forebay.util.aliases import renamed
 
 STAGED = b"staged:"
 PACKED = b"packed:"
-"""Prefix of one field of each packed stream. Releases that cannot read blocks fail on it, and refuse the spool."""
+"""Marks a stream as compressed in the queue's metadata, as a prefix of one of the stream's fields.
+
+Older releases that cannot read compressed streams fail to parse the field. They therefore refuse the whole queue
+instead of misreading it.
+"""
 
 
 @dataclass(frozen=True, slots=True)
 class Packing:
-    """The blocks of a packed segment."""
+    """The metadata of a Redis stream whose queue entries are compressed in blocks.
+
+    It has the number of blocks and their total size. It also lists the entries that have since been removed from the
+    queue.
+    """
 
     blocks: int
     stored: int
@@ -44,13 +56,16 @@ class Packing:
 
 @dataclass(frozen=True, slots=True)
 class Segment:
-    """One stream of backlog or deferred entries, or the resend stream that such a segment became."""
+    """One Redis stream of a queue: backlog entries, entries deferred for a retry, or the stream being delivered."""
 
     id: int
     kind: Kind
-    """The original kind: BACKLOG or DEFERRED."""
+    """The queue to which the stream's entries were appended: BACKLOG, or DEFERRED for entries to retry."""
     opened: int
-    """Milliseconds since the epoch, by Redis' clock."""
+    """When the segment was opened, in milliseconds since the epoch by Redis' clock.
+
+    A segment that results from a split or a compaction takes its time from the original segments.
+    """
     entries: int
     bytes: int
     closed: bool
@@ -59,28 +74,28 @@ class Segment:
 
     @property
     def length(self) -> int:
-        """Length of the stream."""
+        """The length of the Redis stream: its number of blocks if it is compressed, or else of entries."""
         return self.packing.blocks if self.packing else self.entries
 
     @property
     def stored_bytes(self) -> int:
-        """Size of the stream's data."""
+        """Size in bytes of the stream's data as Redis stores it, after any compression."""
         return self.packing.stored if self.packing else self.bytes
 
 
 class DroppedStream(NamedTuple):
-    """A stream of entries that a compaction has dropped."""
+    """Describes a Redis stream in which a compaction has left the entries that it dropped from a queue."""
 
     id: int
     kind: Kind
-    """The original kind of the entries: BACKLOG or DEFERRED."""
+    """Whether the dropped entries came from the queue's backlog or from its deferred (retry) streams."""
     reason: Reason
     packed: bool = False
 
 
 @dataclass(frozen=True, slots=True)
 class Depth:
-    """The number and total size of some entries."""
+    """A count of queue entries, together with their total size in bytes."""
 
     entries: int = 0
     bytes: int = 0
@@ -92,58 +107,92 @@ class Depth:
 @renamed(castoffs="dropped_streams")
 @dataclass(frozen=True, slots=True)
 class SpoolState:
-    """A snapshot of the contents of a spool."""
+    """A snapshot of the entry counts, sizes and ages of one queue in Redis."""
 
     backlog: Depth
     deferred: Depth
     resend: Depth
-    """Entries after the checkpoint of the resend stream."""
+    """The number and size of the entries left in the Redis stream that is being delivered.
+
+    They are counted from the read position that is saved in Redis.
+    """
     dead: Depth
     oldest_backlog: int | None
-    """Lower bound of the backlog's append times, in milliseconds since the epoch; None if it is empty."""
+    """A time at or before which the backlog's oldest entry was appended, in milliseconds since the epoch.
+
+    It is None if the backlog is empty.
+    """
     oldest_deferred: int | None
     oldest_resend: int | None
     generation: int
-    """Incremented on every change of the segment list."""
+    """The version number of the queue's list of Redis streams. It increases whenever that list changes."""
     segments: int
-    """Number of streams, not counting the dead letters."""
+    """Number of Redis streams that hold the queue's entries, not counting its dead-letter stream."""
     dropped_streams: int
-    """Number of streams of entries that compactions dropped; see `Spool.dropped`."""
+    """Number of Redis streams that hold entries which compaction jobs have dropped from this queue.
+
+    The service reads them with `Spool.dropped`.
+    """
     stored_bytes: int = 0
-    """Size of all entries as Redis stores them. Packing reduces it, but none of the depths."""
+    """Total size in bytes of the queue's entries after any compression.
+
+    The other sizes in `SpoolState` are those before compression.
+    """
 
     @property
     def total(self) -> Depth:
-        """All entries, including the dead letters."""
+        """The number and total size of all entries in the Redis queue, including its dead letters."""
         return self.backlog + self.deferred + self.resend + self.dead
 
 
 @dataclass(slots=True)
 class SpoolMetadata:
-    """A copy of the `meta` hash, updated from the replies of the scripts."""
+    """An in-memory copy of a Redis queue's `meta` hash, which lists its streams and its read position.
+
+    It is updated from the replies of the Lua scripts.
+    """
 
     generation: int = 0
     last: int = 0
-    """The last segment ID assigned."""
+    """The highest ID given so far to a segment (Redis stream) of this queue."""
     turn: int = 0
     queues: dict[Kind, list[Segment]] = field(default_factory=lambda: {Kind.BACKLOG: [], Kind.DEFERRED: []})
-    """Oldest first."""
+    """The Redis streams that wait to be delivered, oldest first.
+
+    There is one list for the backlog, and one for entries that were deferred for a retry.
+    """
     resend: Segment | None = None
     checkpoint: bytes | None = None
-    """ID up to which all entries of the resend stream are acknowledged."""
+    """The read position that is saved in Redis, as an entry ID in the stream being delivered.
+
+    All entries up to and including this ID have been acknowledged.
+    """
     dead: Depth = Depth()
     dropped_streams: list[DroppedStream] = field(default_factory=list)
-    """Oldest first."""
+    """The Redis streams in which compactions have left the entries that they dropped, oldest first."""
     staged: dict[str, int] = field(default_factory=dict)
-    """Staging streams without an expiry, and the time at which each is abandoned, in milliseconds since the epoch."""
+    """The deadlines of those temporary streams of compaction jobs that Redis does not expire by itself.
+
+    It maps each stream to a time in milliseconds since the epoch. After that time, the stream counts as abandoned.
+    """
     label: str = ""
-    """The name by which users know the spool; empty if no holder has declared one."""
+    """The queue's display name; empty if no service has declared one."""
     header_bytes: int = 0
-    """Size of the header from which the holder can rebuild an entry; 0 if it cannot."""
+    """Size in bytes of the header at the start of each queue entry.
+
+    The service can rebuild an entry from its header, so a compaction may omit the rest. It is 0 if the service cannot
+    do that.
+    """
     split_wanted: int = 0
-    """The last resend segment that a compaction has asked the holder to split."""
+    """The ID of the last stream that a compaction job has asked the service to split.
+
+    Splitting moves the unread end of the stream being delivered back to the backlog, where it can be compacted.
+    """
     split_done: int = 0
-    """The last one that the holder has split."""
+    """The ID of the last stream that the service has split for a compaction job.
+
+    Splitting moves the unread end of the stream being delivered back to the backlog, where it can be compacted.
+    """
 
     @classmethod
     def parse(cls, flat: Sequence[bytes]) -> "SpoolMetadata":
@@ -178,16 +227,21 @@ class SpoolMetadata:
         return metadata
 
     def segment_fields(self) -> dict[str, str]:
-        """Return the fields of `meta` that describe the segments and the dead letters."""
+        """Encode the descriptions of the queue's Redis streams as fields for its metadata hash in Redis.
+
+        This includes the dead-letter stream.
+        """
         fields: dict[str, object] = {"last": self.last, "X:entries": self.dead.entries, "X:bytes": self.dead.bytes}
-        for each in self.segments():
-            fields |= {f"{each.id}:{name}": getattr(each, name) for name in ("opened", "entries", "bytes")}
-            if each.packing:
-                fields |= {f"{each.id}:{name}": getattr(each.packing, name) for name in ("blocks", "stored", "removed")}
-                fields[f"{each.id}:opened"] = f"{PACKED.decode()}{each.opened}"
+        for segment in self.segments():
+            fields |= {f"{segment.id}:{name}": getattr(segment, name) for name in ("opened", "entries", "bytes")}
+            if segment.packing:
+                fields |= {
+                    f"{segment.id}:{name}": getattr(segment.packing, name) for name in ("blocks", "stored", "removed")
+                }
+                fields[f"{segment.id}:opened"] = f"{PACKED.decode()}{segment.opened}"
         for kind, queue in self.queues.items():
             if queue:
-                fields[kind] = " ".join(str(each.id) for each in queue)
+                fields[kind] = " ".join(str(segment.id) for segment in queue)
             if current := self.open_segment(kind):
                 fields[f"open:{kind}"] = current.id
         if self.resend:
@@ -198,12 +252,15 @@ class SpoolMetadata:
 
     @property
     def entries(self) -> int:
-        """Number of entries in all segments and the dead letters."""
+        """Total number of entries in all Redis streams of the queue, including its dead letters."""
         return _depth(self.segments()).entries + self.dead.entries
 
     @property
     def splittable(self) -> Segment | None:
-        """The resend stream, if it is large enough for a compaction to want its unread part, and is not split yet."""
+        """The Redis stream that is being delivered, if it is worth splitting, and otherwise None.
+
+        Splitting a large stream lets a compaction process its unread part.
+        """
         resend = self.resend
         if resend is None or resend.id == self.split_done:
             return None
@@ -211,32 +268,36 @@ class SpoolMetadata:
 
     @property
     def packable(self) -> list[Segment]:
-        """The segments that a compaction could still pack."""
+        """The segments that a compaction could still compress into blocks."""
         segments = [self.splittable, *self.queues[Kind.BACKLOG], *self.queues[Kind.DEFERRED]]
-        return [each for each in segments if each and not (each.packing or each.incompressible)]
+        return [segment for segment in segments if segment and not (segment.packing or segment.incompressible)]
 
     @property
     def packable_bytes(self) -> int:
-        """Size of their entries."""
-        return sum(each.bytes for each in self.packable)
+        """Total size of the entries that a compaction could still compress into blocks."""
+        return sum(segment.bytes for segment in self.packable)
 
     def open_segment(self, kind: Kind) -> Segment | None:
-        """Return the segment of a kind that is open for appends, if any."""
+        """Return the backlog or deferred Redis stream that new entries of this kind go to, if one is open."""
         queue = self.queues.get(kind)
         return queue[-1] if queue and not queue[-1].closed else None
 
     def oldest(self, kind: Kind) -> Segment | None:
-        """Return the oldest segment of a kind, if any."""
+        """Return the oldest Redis stream that holds entries of this kind (backlog or deferred), or None."""
         queue = self.queues[kind]
         return queue[0] if queue else None
 
     def segments(self) -> list[Segment]:
-        """Return the resend stream, then the backlog and deferred segments, each oldest first."""
+        """Return all Redis streams of the queue, except for its dead letters.
+
+        The stream being delivered comes first. The backlog streams follow, and then the deferred streams, both oldest
+        first.
+        """
         resend = [self.resend] if self.resend else []
         return [*resend, *self.queues[Kind.BACKLOG], *self.queues[Kind.DEFERRED]]
 
     def state(self) -> SpoolState:
-        """Return a snapshot for status reports."""
+        """Return a snapshot of the Redis queue's entry counts, sizes and ages, for status reports."""
         return SpoolState(
             backlog=_depth(self.queues[Kind.BACKLOG]),
             deferred=_depth(self.queues[Kind.DEFERRED]),
@@ -248,7 +309,7 @@ class SpoolMetadata:
             generation=self.generation,
             segments=len(self.segments()),
             dropped_streams=len(self.dropped_streams),
-            stored_bytes=sum(each.stored_bytes for each in self.segments()) + self.dead.bytes,
+            stored_bytes=sum(segment.stored_bytes for segment in self.segments()) + self.dead.bytes,
         )
 
     def _oldest_resend(self) -> int | None:
@@ -258,7 +319,10 @@ class SpoolMetadata:
         return self.resend.opened if self.resend else None
 
     def added(self, kind: Kind, number: int, opened: int, entries: int, size: int) -> None:
-        """Record an append to a segment, which may be new."""
+        """Update the cached metadata after `entries` entries of `size` bytes were appended to a Redis stream.
+
+        If the stream `number` is not listed yet, it is added.
+        """
         if kind is Kind.DEAD:
             self.dead += Depth(entries, size)
             return
@@ -276,9 +340,10 @@ class SpoolMetadata:
             queue[-1] = replace(queue[-1], closed=True)
 
     def removed(self, kind: Kind, entries: int, size: int, *, gone: bool) -> None:
-        """Record that entries left the resend stream, the dead letters or the oldest segment of a kind.
+        """Update the cached counts after `entries` entries of `size` bytes were removed from a Redis stream.
 
-        `gone` means that the stream itself was deleted.
+        `kind` selects the stream. For BACKLOG and DEFERRED, it is the oldest stream of that kind. `gone` means that the
+        stream itself was deleted.
         """
         if kind is Kind.DEAD:
             self.dead += Depth(-entries, -size)
@@ -298,14 +363,17 @@ class SpoolMetadata:
             self.resend = _grown(self.resend, -entries, -size)
 
     def repacked(self, kind: Kind, packing: Packing) -> None:
-        """Record a change to the blocks of the resend stream, or of the oldest segment of a kind."""
+        """Replace the cached compression metadata of one stream, such as its number of blocks, with `packing`.
+
+        If `kind` is RESEND, this is the stream being delivered. Otherwise, it is the oldest stream of that kind.
+        """
         if kind is not Kind.RESEND:
             self.queues[kind][0] = replace(self.queues[kind][0], packing=packing)
         elif self.resend:
             self.resend = replace(self.resend, packing=packing)
 
     def promoted(self, kind: Kind) -> None:
-        """Record that the oldest segment of a kind became the resend stream."""
+        """Update the cached metadata after delivery has moved on to the oldest backlog or deferred stream."""
         self.resend = replace(self.queues[kind].pop(0), closed=True)
         self.checkpoint = None
         self.generation += 1
@@ -342,7 +410,10 @@ def _depth(segments: Iterable[Segment]) -> Depth:
 
 
 class CheckpointAdvance(NamedTuple):
-    """A new checkpoint, with the number and size of the entries that it passes."""
+    """A step forward of a Redis queue's saved read position.
+
+    It has the new position, and the number and size of the entries between the old position and the new one.
+    """
 
     checkpoint: bytes
     entries: int
@@ -350,14 +421,15 @@ class CheckpointAdvance(NamedTuple):
 
 
 class ResendWindow:
-    """Entries read from the resend stream that the checkpoint has not passed.
+    """Tracks the queue entries that were read for delivery, until the saved read position passes them.
 
-    They can be settled in any order, but the checkpoint stops at the first unsettled one.
+    Entries can be acknowledged, or moved to another stream, in any order. The saved position (checkpoint) advances only
+    as far as the first entry that is still outstanding.
     """
 
     def __init__(self, cursor: bytes | None = None) -> None:
         self.cursor = cursor
-        """ID of the last entry read; None before the first."""
+        """The Redis stream ID of the last entry that was read for delivery, or None if none has been read."""
         self._order: deque[bytes] = deque()
         self._waiting: dict[bytes, int] = {}
         self._settled: dict[bytes, int] = {}
@@ -376,21 +448,30 @@ class ResendWindow:
         return entry_id in self._waiting
 
     def size_of(self, entry_ids: Iterable[bytes]) -> int:
-        """Return the total size of entries that are not settled."""
+        """Return the total bytes of these queue entries.
+
+        All must have been read for delivery, and still be unacknowledged.
+        """
         return sum(map(self._waiting.__getitem__, entry_ids))
 
     @property
     def span(self) -> int:
-        """Number of entries between the checkpoint and the cursor."""
+        """Number of entries that were read after the position saved in Redis, including any moved elsewhere since."""
         return len(self._order)
 
     @property
     def uncheckpointed(self) -> int:
-        """Number of entries that were read, are still in the stream, and follow the checkpoint."""
+        """Number of entries that were read after the position saved in Redis, and are still in the stream.
+
+        This includes those that are already acknowledged.
+        """
         return len(self._waiting) + len(self._settled)
 
     def settle(self, entry_ids: Iterable[bytes]) -> None:
-        """Mark entries as acknowledged. Unknown IDs, e.g. from an earlier lease, are ignored."""
+        """Mark queue entries that were read for delivery as acknowledged.
+
+        Unknown IDs are ignored, such as those of entries that were read before the queue was loaded again.
+        """
         waiting, settled = self._waiting, self._settled
         for entry_id in entry_ids:
             size = waiting.pop(entry_id, None)
@@ -398,12 +479,15 @@ class ResendWindow:
                 settled[entry_id] = size
 
     def remove(self, entry_ids: Iterable[bytes]) -> None:
-        """Record that entries were moved to another stream."""
+        """Stop expecting acknowledgements for these entries, because they moved to another Redis stream."""
         for entry_id in entry_ids:
             self._waiting.pop(entry_id, None)
 
     def next_checkpoint(self) -> CheckpointAdvance | None:
-        """Return the furthest possible checkpoint, or None if it cannot advance."""
+        """Return how far the saved read position can advance, or None if it cannot.
+
+        It stops before the first entry that still awaits acknowledgement.
+        """
         entries = nbytes = 0
         last = None
         for entry_id in self._order:
@@ -415,7 +499,7 @@ class ResendWindow:
         return None if last is None else CheckpointAdvance(last, entries, nbytes)
 
     def move(self, checkpoint: bytes) -> None:
-        """Forget the entries up to a checkpoint that was written."""
+        """Forget the acknowledged entries up to the ID `checkpoint`, which is now the saved read position."""
         while self._order:
             entry_id = self._order.popleft()
             self._settled.pop(entry_id, None)
@@ -423,7 +507,11 @@ class ResendWindow:
                 return
 
     def align(self, checkpoint: bytes | None, present: Iterable[bytes]) -> None:
-        """Forget the entries that Redis' checkpoint has passed or that are no longer `present` in the stream."""
+        """Bring the tracked entries in line with the state in Redis.
+
+        Stop tracking the entries up to `checkpoint`, the saved read position, and those missing from `present`, the IDs
+        that are still in the stream.
+        """
         if checkpoint is not None and checkpoint in self._order:
             self.move(checkpoint)
         remaining = set(present)

@@ -1,4 +1,8 @@
-"""The entries that have left a packed stream. Blocks never change, so the metadata records their positions."""
+"""Tracks which queue entries have been removed from a compressed Redis stream.
+
+The compressed data is never rewritten. Instead, the stream's metadata lists the ordinal numbers (positions) of the
+removed entries.
+"""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -10,14 +14,18 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True)
 class RemovedPositions:
-    """A set of positions. Its text lists inclusive ranges, as in `1-500 502-502`."""
+    """The set of entries that were removed from a compressed Redis stream.
+
+    Each entry is identified by its position in the stream, counted from 1. As text, the set is a list of inclusive
+    ranges, such as `1-500 502-502`.
+    """
 
     ranges: tuple[tuple[int, int], ...] = ()
-    """The first and last position of each range, in ascending order."""
+    """The removed entries as ascending (first, last) ranges of their positions in the Redis stream."""
 
     @classmethod
     def parse(cls, text: str) -> "RemovedPositions":
-        """Parse the text. Raises `ValueError`."""
+        """Parse a list of inclusive ranges, such as `1-500 502-502`. Raises `ValueError`."""
         pairs = (part.split("-") for part in text.split())
         return cls(tuple((int(first), int(last)) for first, last in pairs))
 
@@ -25,8 +33,11 @@ class RemovedPositions:
         return " ".join(f"{first}-{last}" for first, last in self.ranges)
 
     def plus(self, positions: Iterable[int], passed: int = 0) -> "RemovedPositions":
-        """Return the set with further positions, and with all of those up to `passed`."""
-        added = [(each, each) for each in positions]
+        """Return a copy of this set in which more entries of the stream count as removed.
+
+        They are the entries at `positions`, and the first `passed` entries of the stream.
+        """
+        added = [(position, position) for position in positions]
         if passed:
             added.append((1, passed))
         merged: list[tuple[int, int]] = []
@@ -38,7 +49,11 @@ class RemovedPositions:
         return RemovedPositions(tuple(merged))
 
     def remaining(self, items: Sequence[T], first_position: int, after: int = 0) -> list[T]:
-        """Return the items, at consecutive positions, that follow the position `after` and are not removed."""
+        """Filter consecutive entries of a compressed Redis stream, leaving out those that were removed.
+
+        `first_position` is the position of `items[0]` in the stream. Entries at positions up to `after` are also left
+        out.
+        """
         kept: list[T] = []
         start = max(0, after + 1 - first_position)
         for first, last in self.ranges:

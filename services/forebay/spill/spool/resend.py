@@ -1,10 +1,14 @@
-"""Drains a Redis queue (spool): promotes the oldest segment to the resend stream, reads it and saves its position.
+"""Reads a Redis queue for delivery, one stream at a time, and saves the read position.
 
-- The backlog goes before deferred entries, which must also have waited for a minimum time.
-- Entries are acknowledged in any order, but the checkpoint stops at the first unacknowledged one. A crash can therefore
-  repeat entries, but not skip any.
-- A compaction cannot work on the resend stream. At its request, the unread end returns to the front of the backlog.
-- If the stream ends before its recorded size, Redis has lost its tail. It is finished, so that later segments follow.
+The oldest stream of the queue is renamed to become the stream being delivered (the resend stream).
+
+- Backlog streams are delivered before streams of deferred entries. A deferred stream must also have a minimum age.
+- Entries can be acknowledged in any order, but the saved position stops at the first unacknowledged one. After a crash,
+  entries may therefore be repeated, but none is skipped.
+- A compaction job cannot replace the resend stream. If the job asks for it, the unread end of that stream is moved back
+  to the front of the backlog.
+- If the stream has fewer entries than its metadata says, Redis has lost its end. It is treated as complete, so that
+  delivery continues with the next stream.
 """
 
 from dataclasses import replace
@@ -23,27 +27,38 @@ if TYPE_CHECKING:
 
 
 START = b"0-0"
-"""An ID lower than that of any entry."""
+"""A Redis stream ID that is lower than the ID of any entry, and so stands for the start of a stream."""
 
 
 class Promotion(NamedTuple):
-    """The result of `Spool.promote`."""
+    """The result of `Spool.promote`, which selects the next Redis stream of a queue for delivery."""
 
     done: bool
     wait: float | None = None
-    """Seconds until the oldest deferred segment is old enough; None if there is none or a resend stream exists."""
+    """Seconds until the queue's oldest deferred entries are due for a retry.
+
+    It is None if there are no deferred entries, or if the queue is already delivering a stream.
+    """
     recalled: int = 0
-    """Number of entries that left the deferred queue."""
+    """Number of entries that left the deferred (retry) queue to be delivered again."""
 
 
 class Resender:
-    """Reads a spool through its single resend stream."""
+    """Reads the entries of a Redis queue for delivery.
+
+    A queue consists of several Redis streams, which are read one at a time. The stream being read is called the resend
+    stream.
+    """
 
     def __init__(self, context: SpoolContext) -> None:
         self._context = context
 
     async def promote(self, min_deferred_age: float) -> Promotion:
-        """Promote the oldest backlog segment or, if there is none, the oldest deferred one of at least this age."""
+        """Select the queue's next Redis stream to deliver entries from.
+
+        The oldest backlog stream is preferred. If there is none, the oldest stream of deferred entries is selected,
+        provided that it is at least `min_deferred_age` seconds old.
+        """
         await self.checkpoint()
         reloads = recalled = 0
         while reloads < MAX_RELOADS:
@@ -60,7 +75,7 @@ class Resender:
         raise too_many_reloads(self._context.keys)
 
     async def read(self, count: int) -> list[Entry]:
-        """Return the next entries of the resend stream."""
+        """Save the read position, and return up to `count` next entries of the stream being delivered."""
         await self.checkpoint()
         context = self._context
         if context.metadata.resend is None:
@@ -76,15 +91,16 @@ class Resender:
         return entries
 
     async def checkpoint(self) -> None:
-        """Write the checkpoint if it can advance."""
+        """Save the queue's read position in Redis, if acknowledgements have let it advance."""
         resend, advance = self._context.metadata.resend, self._context.window.next_checkpoint()
         if resend and advance:
             await self._write_checkpoint(resend, advance)
 
     async def split(self) -> None:
-        """Return the unread end of the resend stream to the backlog, where a compaction can work on it.
+        """Split the Redis stream that is being delivered, so that a compaction can process its unread part.
 
-        The entries that were read stay, and so do the next few, which keeps the receiver busy in the meantime.
+        That part moves back to the backlog. The entries that were already read stay in place. So do the next few, so
+        that delivery can continue in the meantime.
         """
         context = self._context
         resend = context.metadata.resend
@@ -99,7 +115,11 @@ class Resender:
         await context.reload()
 
     async def _first_entries(self, resend: Segment) -> tuple[bytes, list[Entry]] | None:
-        """Return the ID of the last stream entry that a split leaves, and the entries up to it."""
+        """Choose the entries to keep for delivery when the rest of the stream is given to a compaction.
+
+        These are the entries already read, plus the next batch. Return the Redis ID at which the stream is to be cut,
+        and the entries that are kept. Return None if there are no entries.
+        """
         context, stream = self._context, self._context.keys.resend
         ahead = max(1, min(BATCH_ENTRIES, BATCH_BYTES * resend.entries // max(1, resend.bytes)))
         entries = await context.read(stream, resend, context.metadata.checkpoint, context.window.uncheckpointed + ahead)

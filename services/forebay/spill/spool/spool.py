@@ -1,4 +1,7 @@
-"""The spool: one owner's ordered queue in Redis, with acknowledgements, deferral, dead letters and limits.
+"""The spool: an ordered queue in Redis for one receiver.
+
+It supports acknowledgements, retries (deferral), dead letters, and size and age limits. The methods of `Spool` move
+entries between these kinds of Redis stream:
 
     append, replay --> BACKLOG ---promote--> RESEND --read, ack--> deleted
                                               ^ | |
@@ -6,10 +9,11 @@
                            ^                    |
                            +-------defer--------+
 
-- Entries are read only from the resend stream, so a compaction can replace the other segments meanwhile.
-- Delivery is at least once. After `load`, reading restarts at the checkpoint, and repeats what was read since.
-- Every change by a service needs the lease, so that two processes never drain one spool. A compaction takes none.
-- A failed operation may have taken effect in Redis. The next one therefore reads the metadata again.
+- Entries are read only from the RESEND stream, so a compaction job can replace the other streams at the same time.
+- Delivery is at least once. After `load`, reading restarts at the saved read position, so entries may be repeated.
+- A service needs an exclusive lease to change the queue, so that two processes never consume it at once. A compaction
+  job needs no lease.
+- An operation that failed may still have taken effect in Redis, so the next operation first rereads the metadata.
 """
 
 import asyncio
@@ -44,13 +48,23 @@ class LoadResult(NamedTuple):
 
     state: SpoolState
     fresh: bool
-    """Whether Redis had no trace of the owner, not even an earlier lease: it is new, or Redis lost its data."""
+    """Whether Redis had no trace of this queue, not even an earlier lease.
+
+    Either the queue is new, or Redis has lost its data.
+    """
     run_id: str
-    """ID of the server process. If it has changed, entries not confirmed as durable may be lost; audit the spool."""
+    """The run ID of the Redis process.
+
+    If it differs from that of the previous load, Redis was restarted or replaced. Entries that it had not confirmed as
+    saved may then be lost, so check the queue's contents.
+    """
 
 
 class EntryBatch(NamedTuple):
-    """Consecutive entries of one stream, as yielded by `Spool.iterate`."""
+    """Consecutive entries from one of a queue's Redis streams, with the kind of that stream.
+
+    `Spool.iterate` yields these batches.
+    """
 
     kind: Kind
     entries: list[Entry]
@@ -61,13 +75,14 @@ Loaded = LoadResult
 
 
 class Spool:
-    """The queue of one owner. Get it from `Spill.spool`, and call `load` first.
+    """A queue in Redis for one receiver, such as a peer. Get it from `Spill.spool`, and call `load` first.
 
-    Write with `append`. To drain, `promote` a segment to the resend stream, `read` its entries, and `ack`, `defer` or
-    `dead_letter` each one. A compaction may pack entries into blocks, which changes only their IDs.
+    Add entries with `append`. The queue consists of several Redis streams. To consume it, call `promote` to select the
+    oldest stream, and `read` to get that stream's entries. Then pass each entry to `ack`, `defer` (retry later) or
+    `dead_letter`. A compaction job may compress the stored entries, which changes their IDs but not their data.
 
-    Operations run one at a time. Each can raise `SpillUnavailableError`, `SpillCheckError` or `LeaseLostError` (call
-    `load` again).
+    Operations run one at a time. Each can raise `SpillUnavailableError`, `SpillCheckError` or `LeaseLostError`. After
+    the last of these, call `load` again.
     """
 
     @renamed(desk="context")
@@ -84,7 +99,10 @@ class Spool:
 
     @property
     def state(self) -> SpoolState:
-        """The contents according to memory, which matches Redis while the lease is held."""
+        """The entry counts and sizes of this Redis queue, from a cache.
+
+        They are accurate while this process holds the queue's lease.
+        """
         return self._context.metadata.state()
 
     @property
@@ -94,23 +112,26 @@ class Spool:
 
     @property
     def packing_state(self) -> PackingState:
-        """The memory that a compaction could pack, and that compactions have saved."""
+        """How much of this queue's Redis memory could still be compressed, and how much compression has saved."""
         return spool_packing_state(self._context.metadata)
 
     @property
     def unread(self) -> int:
-        """Number of backlog and resend entries that have not been read."""
+        """Number of entries in the queue that have not been read yet, excluding deferred and dead ones."""
         state = self.state
         return state.backlog.entries + state.resend.entries - self._context.window.uncheckpointed
 
     @property
     def packable_bytes(self) -> int:
-        """Size of the entries that a compaction could still pack."""
+        """Size of the entries that a compaction could still compress into blocks."""
         return self._context.metadata.packable_bytes
 
     @property
     def layout(self) -> EntryLayout | None:
-        """Set this before `load` to let compactions omit from blocks what the owner can rebuild."""
+        """Describes how the service can rebuild a whole queue entry from its header, or None if it cannot.
+
+        Set this before calling `load`. Compactions can then save memory by storing only the headers.
+        """
         return self._context.blocks.layout
 
     @layout.setter
@@ -128,25 +149,29 @@ class Spool:
 
     @property
     def lease_holder(self) -> LeaseHolder:
-        """The holder of the owner's lease."""
+        """The object that acquires and holds the exclusive lease on this Redis queue."""
         return self._context.lease_holder
 
     tenure = lease_holder
 
     @property
     def epoch(self) -> int:
-        """Changes when the spool may differ from what this process wrote. Compare it after each `load`."""
+        """A counter that increases when Redis has lost data of this queue, or another process has held it.
+
+        If its value after `load` differs from the value before, the queue may not contain what this process wrote.
+        """
         return self._context.lease_holder.epoch
 
     @property
     def held(self) -> bool:
-        """Whether the lease is valid. If not, call `load`."""
+        """Whether this process has a valid lease on the queue. If not, call `load`."""
         return not self._context.lease_holder.expired
 
     async def load(self) -> LoadResult:
-        """Acquire the lease, waiting for another holder's lease to expire, and read the metadata.
+        """Acquire the exclusive lease on this queue, and read its metadata from Redis.
 
-        Reading restarts after the checkpoint. Metadata that does not match the streams is repaired.
+        If another process holds the lease, wait until it is free. Metadata that does not match the queue's streams is
+        repaired. The next `read` starts at the saved read position, so unacknowledged entries are returned again.
         """
         context = self._context
         async with self._lock:
@@ -167,9 +192,10 @@ class Spool:
             return LoadResult(self.state, fresh=leases == b"1", run_id=context.lease_holder.run_id or "")
 
     async def verify(self) -> None:
-        """Void the lease if Redis has lost any of the spool, and do what a compaction has asked for.
+        """Check that Redis has not lost data of this queue, and invalidate the lease if it has.
 
-        The client calls this periodically.
+        If a compaction job has asked for the unread end of the stream being delivered, also move that back to the
+        backlog. `Spill` calls this method periodically.
         """
         async with self._exclusive():
             stored = await self._integrity.verify()
@@ -181,14 +207,17 @@ class Spool:
                 await self._resender.split()
 
     async def _declare(self) -> None:
-        """Allow compactions to pack the spool for as long as this lease lasts."""
+        """Record in Redis that compaction jobs may compress this queue.
+
+        The permission lasts as long as this process' current lease on the queue.
+        """
         context = self._context
         header_bytes = self.layout.header_bytes if self.layout else 0
         arguments = (context.lease_holder.token, context.host.label(self.owner), header_bytes)
         await context.run(scripts.DECLARE.call([context.keys.meta], arguments))
 
     async def release(self) -> None:
-        """Write the checkpoint and release the lease, so that the next holder need not wait."""
+        """Save the read position and release the queue's lease, so that the next holder need not wait."""
         async with self._exclusive():
             await self._resender.checkpoint()
             await self._context.lease_holder.release()
@@ -204,41 +233,47 @@ class Spool:
             return await self._writer.append(kind, entries)
 
     async def promote(self, min_deferred_age: float) -> Promotion:
-        """Make the oldest backlog segment the resend stream, unless one exists already.
+        """Select the next Redis stream for `read` to deliver, unless one is still being delivered.
 
-        If the backlog is empty, use the oldest deferred segment that was opened at least `min_deferred_age` seconds
-        ago.
+        This is the oldest stream of the backlog. If the backlog is empty, it is the oldest stream of deferred entries,
+        provided that this was created at least `min_deferred_age` seconds ago.
         """
         async with self._exclusive():
             return await self._resender.promote(min_deferred_age)
 
     async def read(self, count: int) -> list[Entry]:
-        """Return the next `count` or fewer entries of the resend stream; none if it is missing or fully read."""
+        """Return the next `count` or fewer entries to deliver, from the Redis stream that `promote` has selected.
+
+        The list is empty if no stream is selected, or if all of its entries have been read.
+        """
         async with self._exclusive():
             return await self._resender.read(count)
 
     def ack(self, entry_ids: Iterable[bytes]) -> None:
-        """Acknowledge entries of the resend stream, in any order.
+        """Acknowledge entries that `read` has returned. They may be acknowledged in any order.
 
-        The next `read`, `promote` or `checkpoint` advances the checkpoint to the first unacknowledged entry. Unknown
-        IDs, e.g. from an earlier lease, are ignored.
+        The next call of `read`, `promote` or `checkpoint` saves the read position in Redis, up to the first
+        unacknowledged entry. Unknown IDs are ignored, such as those of entries that were read before the queue was
+        loaded again.
         """
         self._context.window.settle(entry_ids)
 
     async def checkpoint(self) -> Durable:
-        """Write the checkpoint, and delete the resend stream if it is fully acknowledged.
+        """Save the read position in Redis, and delete the stream being delivered if it is fully acknowledged.
 
-        The returned handle also covers all earlier writes.
+        Return a handle that completes once this change and all earlier writes to the queue are on Redis' disk.
         """
         async with self._exclusive():
             await self._resender.checkpoint()
             return self._context.durable()
 
     async def defer(self, entries: Sequence[tuple[bytes, bytes]]) -> Durable:
-        """Move entries, given as (ID, new data), from the resend stream to the deferred queue.
+        """Move entries that `read` has returned to the deferred queue, to be retried later.
 
-        Unknown IDs are ignored. Use `append` for entries that were never in the resend stream. If that stream is
-        packed, this can raise `SpillFullError`, and has then moved nothing.
+        Each item of `entries` is an entry's ID and the data to store for the retry. Unknown IDs are ignored. To defer
+        data that did not come from `read`, use `append`.
+
+        If the stream being read is compressed, this can raise `SpillFullError`. Nothing has been moved in that case.
         """
         async with self._exclusive():
             known = [(entry_id, data) for entry_id, data in entries if entry_id in self._context.window]
@@ -247,10 +282,13 @@ class Spool:
             return handle
 
     async def dead_letter(self, letters: Sequence[DeadLetter], *, force: bool = False) -> Durable:
-        """Store dead letters, moving those that have an ID out of the resend stream.
+        """Store entries that could not be delivered in the queue's dead-letter stream.
 
-        Unknown IDs are ignored. Letters without an ID are appended. Those, and letters from a packed stream, can raise
-        `SpillFullError` unless `force` is set.
+        A dead letter with an `id` is moved there from the stream being delivered, and is ignored if that ID is unknown.
+        A dead letter without an `id` is appended as a new entry.
+
+        Appending needs more memory, and so does moving an entry out of a compressed stream. In those cases, this can
+        raise `SpillFullError` unless `force` is set.
         """
         async with self._exclusive():
             from_resend = [(letter.id, letter.encode()) for letter in letters if letter.id in self._context.window]
@@ -270,7 +308,10 @@ class Spool:
         return [deadletter.decode(entry.id, entry.data) for entry in entries]
 
     async def replay(self, letters: Sequence[tuple[bytes, bytes]]) -> int:
-        """Move dead letters, given as (ID, new data), to the backlog, and return how many existed."""
+        """Move dead letters back to the backlog for another delivery, and return how many were found.
+
+        Each item of `letters` has the dead letter's stream ID and the data for its new entry.
+        """
         async with self._exclusive():
             moved, _ = await self._writer.move(Kind.DEAD, Kind.BACKLOG, letters)
             self._context.metrics.replayed += moved
@@ -288,27 +329,30 @@ class Spool:
                 context.metadata.removed(Kind.DEAD, entries, size, gone=False)
 
     async def enforce(self, count: int = BATCH_ENTRIES) -> Dropped | None:
-        """Drop at most `count` of the oldest entries that exceed a limit. Repeat until it returns None.
+        """If the queue exceeds its size or age limit, drop up to `count` of its oldest entries and return them.
 
-        Entries awaiting acknowledgement are never dropped, and the size limit spares the newest entry.
+        Call this repeatedly until it returns None. Entries that await acknowledgement are never dropped, and the size
+        limit never drops the newest entry.
         """
         async with self._exclusive():
             return await self._limits.enforce(count)
 
     async def trim(self, choose: Callable[[list[bytes]], int], count: int = BATCH_ENTRIES) -> Dropped | None:
-        """Drop the oldest entries for a size limit that only the owner can measure. Repeat until it returns None.
+        """Drop the queue's oldest entries, letting the caller decide how many, and return them.
 
-        `choose` receives up to `count` first entries of a stream, and returns how many of them to drop. If that is
-        none, it is asked about the next kind of stream. Entries awaiting acknowledgement are never dropped.
+        Use this for a limit that only the caller can evaluate, and repeat it until it returns None. `choose` receives
+        up to `count` entries from the start of a stream, and returns how many of them to drop. If it returns 0, it is
+        called for the next kind of stream, such as the deferred entries. Entries that await acknowledgement are never
+        dropped.
         """
         async with self._exclusive():
             return await self._limits.trim(choose, count)
 
     async def dropped(self, count: int = BATCH_ENTRIES) -> Dropped | None:
-        """Return the next `count` or fewer entries that compactions dropped, or None if there are no more.
+        """Return up to `count` entries that compaction jobs have dropped, or None if there are no more.
 
-        A compaction is noticed within a third of the lease TTL. After `load`, entries are returned again unless
-        `forget_dropped` was called.
+        A job's result becomes visible here at the next lease renewal, within a third of the lease's lifetime. After
+        `load`, the same entries are returned again, unless `forget_dropped` has deleted them.
         """
         async with self._exclusive():
             if self._context.outdated:
@@ -316,15 +360,19 @@ class Spool:
             return await self._dropped.read(count)
 
     async def forget_dropped(self) -> None:
-        """Delete the entries that `dropped` returned. Call this once their resources are durably released."""
+        """Delete from Redis the entries that compactions have dropped and the method `dropped` has returned.
+
+        Call this only after the data that they refer to has been durably freed.
+        """
         async with self._exclusive():
             await self._dropped.forget()
 
     async def iterate(self, count: int = BATCH_ENTRIES) -> AsyncIterator[EntryBatch]:
-        """Yield all entries in batches without moving them: resend, backlog, deferred, then dead letters.
+        """Yield all entries of the queue in batches, without consuming them.
 
-        This is for an audit right after `load`: entries that move meanwhile may appear twice or not at all. If a
-        compaction changes the segment list, the iteration starts over.
+        The stream being delivered comes first, then the backlog, the deferred entries and the dead letters. Use this to
+        check the queue's contents right after `load`. An entry that moves between streams meanwhile may appear twice or
+        not at all. If a compaction replaces streams, the iteration starts over.
         """
         generation = -1
         while generation != self.state.generation:
@@ -337,8 +385,8 @@ class Spool:
     async def _iterate(self, count: int) -> AsyncIterator[EntryBatch]:
         context = self._context
         segments = context.metadata.segments()
-        kinds = [Kind.RESEND if each is context.metadata.resend else each.kind for each in segments]
-        readers = [partial(context.read, context.stream(each), each) for each in segments]
+        kinds = [Kind.RESEND if segment is context.metadata.resend else segment.kind for segment in segments]
+        readers = [partial(context.read, context.stream(segment), segment) for segment in segments]
         for kind, read in [*zip(kinds, readers, strict=True), (Kind.DEAD, partial(context.entries, context.keys.dead))]:
             after = context.metadata.checkpoint if kind is Kind.RESEND else None
             while entries := await read(after, count):
@@ -346,13 +394,16 @@ class Spool:
                 after = entries[-1].id
 
     async def purge(self) -> None:
-        """Delete all of the owner's keys, including the lease, and remove it from the registry."""
+        """Delete all Redis keys of this queue, including its lease, and remove it from the list of backlogs."""
         async with self._exclusive():
             await self._purge()
             await self._context.host.unregister(self.owner)
 
     async def clear(self) -> None:
-        """Delete all of the owner's keys, including the lease, but keep the spool for another `load`."""
+        """Delete all Redis keys of this queue, including its lease.
+
+        Unlike after `purge`, this object can be used again by calling `load`.
+        """
         async with self._exclusive():
             await self._purge()
 
@@ -378,7 +429,10 @@ class Spool:
 
     @asynccontextmanager
     async def _exclusive(self) -> AsyncIterator[None]:
-        """Serialize operations, and reread the metadata first if the previous operation failed."""
+        """Run the `with` block as the only operation on this queue, which requires a valid lease.
+
+        If the previous operation failed, first reread the metadata from Redis.
+        """
         async with self._lock:
             self._context.lease_holder.require()
             if self._needs_reload:

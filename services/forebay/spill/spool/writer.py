@@ -1,11 +1,12 @@
-"""Appends entries to a Redis queue (spool), and moves them between its streams.
+"""Appends entries to a Redis queue (spool), and moves entries between its streams.
 
-- Batches are pipelined, and each carries a turn number. If one fails, Redis ignores the later ones, which keeps the
-  order. The error says how many entries were stored, so the caller repeats only the rest.
-- If the metadata in memory is outdated, for example after a compaction, it is reloaded and the rest is sent again.
-- A move of plain entries frees about as much as it adds, so a full Redis allows it.
-- A move out of a packed stream adds memory, and can be refused. Only its first batch can be, so that a refused move
-  has moved nothing.
+- Batches are pipelined and numbered consecutively. If one fails, Redis ignores the later ones, so entries are never
+  stored out of order. The error says how many entries were stored, so that the caller can retry only the rest.
+- If the cached metadata is outdated, for example after a compaction, it is reloaded and the remaining entries are sent
+  again.
+- Moving uncompressed entries frees about as much memory as it takes, so it is allowed while Redis is full.
+- Moving entries out of a compressed stream takes more memory, so a full Redis can refuse it. Only the first batch of a
+  move can be refused, so a refused move has changed nothing.
 """
 
 from collections.abc import Sequence
@@ -30,15 +31,19 @@ MAX_PIPELINED = 64 * BATCH_ENTRIES
 
 
 class SpoolWriter:
-    """Runs the append and move scripts, and updates the in-memory metadata from their replies."""
+    """Runs the Lua scripts that append entries to a Redis queue and move entries between its streams.
+
+    It uses the scripts' replies to keep the cached metadata of the queue up to date.
+    """
 
     def __init__(self, context: SpoolContext) -> None:
         self._context = context
 
     async def append(self, kind: Kind, entries: Sequence[bytes], *, force: bool = False) -> Durable:
-        """Append entries in order; with `force`, also to a full Redis.
+        """Append entries in order to the queue's streams of this `kind`.
 
-        Raises `SpillFullError`, which reports how many were stored.
+        If Redis is full, raises `SpillFullError`, which says how many entries were stored. With `force`, the entries
+        are written even then.
         """
         script = scripts.APPEND_FORCED if force else scripts.APPEND
         taken, reloads, handle = 0, 0, Durable()
@@ -58,7 +63,10 @@ class SpoolWriter:
         return handle
 
     async def _run_admitted(self, commands: list[Command], added: Sequence[bytes]) -> BatchResult:
-        """Run commands that add these entries, unless that would take the reserve of a shared Redis."""
+        """Run the Redis commands that append the entries `added`.
+
+        The write is refused if a shared Redis must keep its remaining memory for smaller backlogs.
+        """
         context = self._context
         nbytes = sum(map(len, added)) + len(added) * ENTRY_OVERHEAD
         async with context.host.admit(context.keys, lambda: spool_memory(context.metadata), nbytes):
@@ -87,10 +95,14 @@ class SpoolWriter:
     async def move(
         self, source: Kind, kind: Kind, entries: Sequence[tuple[bytes, bytes]], *, force: bool = False
     ) -> tuple[int, Durable]:
-        """Move entries, given as (ID, new data), out of the resend stream or the dead letters.
+        """Move entries from the stream `source` to a stream of the kind `kind`, replacing their data.
 
-        Returns how many existed, and their durability handle. Packed entries grow when they move, so unless `force` is
-        set, this can raise `SpillFullError`. Nothing has moved then.
+        `source` is the stream being delivered or the dead-letter stream. Each item of `entries` is (stream ID, new
+        data). Return the number of entries that were found, and a handle that completes when the move is on Redis'
+        disk.
+
+        An entry from a compressed stream needs more memory after the move. Unless `force` is set, this can therefore
+        raise `SpillFullError`, in which case nothing has moved.
         """
         moved, handle = 0, Durable()
         for start in range(0, len(entries), BATCH_ENTRIES):
