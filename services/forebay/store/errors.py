@@ -5,7 +5,7 @@ StoreError
 ├── StoredQueueConflictError   the settings of a queue do not match its stored messages
 ├── DeposedError           this pod is no longer the primary
 └── BackingError           invalid use of a backing queue; a bug in its caller
-    ├── UnknownSpanError   messages were settled that are not held
+    ├── UnknownSpanError   a caller settles messages that it has not fetched, or settles them twice
     └── BrokenQueueError   an invariant of a queue does not hold
 """
 
@@ -26,11 +26,14 @@ class DeposedError(StoreError):
 
 
 class BackingError(StoreError):
-    """Invalid use of a backing queue. The queue process restarts from disk."""
+    """A backing queue, which stores a queue's messages, was used incorrectly.
+
+    The queue then restarts from its data on disk.
+    """
 
 
 class UnknownSpanError(BackingError):
-    """Messages were settled that are not held: they were never fetched, or are already settled."""
+    """A caller acknowledged or requeued messages that it had never fetched, or had already acknowledged or requeued."""
 
 
 class BrokenQueueError(BackingError):
@@ -38,4 +41,4 @@ class BrokenQueueError(BackingError):
 
 
 class StoredQueueConflictError(StoreError):
-    """The settings of a queue do not match its stored messages."""
+    """A queue's settings, such as `maxPriority`, differ from those that its messages were stored with."""

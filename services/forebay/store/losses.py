@@ -1,4 +1,4 @@
-"""Attributes damage to the queue that has suffered it."""
+"""Finds the queue that damaged or missing files belong to, so that the loss is reported for it."""
 
 from forebay.lifecycle.catalog import CatalogEntry
 from forebay.lifecycle.report import DetachedDataReport
@@ -7,7 +7,10 @@ from forebay.store.queueing.hub import QueueHub
 
 
 def loss_subject(hub: QueueHub, directory: str) -> tuple[str, str]:
-    """Return the name and the kind of a loss in an index directory. A detached queue is named by its ID."""
+    """Return the queue name and resource kind to report for damage in an index directory.
+
+    Data that no queue uses any more is named by its ID.
+    """
     uid = uid_of(directory)
     if (spec := hub.spec_of(uid)) is None:
         return uid, ""
@@ -17,7 +20,10 @@ def loss_subject(hub: QueueHub, directory: str) -> tuple[str, str]:
 
 
 def report_vanished_queues(hub: QueueHub, report: DetachedDataReport) -> None:
-    """Report the durable queues that have vanished, unless the catalog or their definition has revealed it."""
+    """Report data loss for the durable queues whose directories were found missing at startup.
+
+    Queues that `report` already lists as missing are skipped.
+    """
     for uid in sorted(hub.storage.vanished - report.missing_ids):
         spec = hub.spec_of(uid)
         if spec is None or spec.durable:

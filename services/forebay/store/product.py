@@ -4,4 +4,7 @@ from importlib.metadata import version
 
 PRODUCT = {"product_name": "Forebay", "product_version": version("forebay")}
 RABBITMQ_VERSION = "3.13.0"
-"""The version that it reports: the last in which clients expect `basic.qos` to limit a whole channel on request."""
+"""The RabbitMQ version that a Store reports to clients.
+
+It is the last version in which clients expect the `global` flag of `basic.qos` to limit a whole channel.
+"""

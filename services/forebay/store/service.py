@@ -78,7 +78,7 @@ log = structlog.stdlib.get_logger(__name__)
 
 IMPORT_SECONDS = 2.0
 FLUSH_SECONDS = 5.0
-"""Timeout for the last commit before a handover."""
+"""Seconds that a stopping primary waits for its last commit, before it lets a mirror take over."""
 
 
 class StoreService(BaseService[Store, Selection]):
@@ -96,7 +96,11 @@ class StoreService(BaseService[Store, Selection]):
         clock: Clock | None = None,
         cluster: Cluster | None = None,
     ) -> None:
-        """`identity` is the Store's namespace and name. `cluster` is required for a Store with mirrors."""
+        """Create the service for one Store.
+
+        `identity` is the Store's namespace and name. `cluster` gives access to the other pods, and is required for a
+        Store with mirrors.
+        """
         super().__init__(identity, directory, clock)
         self._disk = DiskMonitor(directory, self._saving_indexes)
         self._minimum = MinimumReplicas(self._clock, self._minimum_changed)
@@ -108,16 +112,16 @@ class StoreService(BaseService[Store, Selection]):
             links = ServiceLinks(self._minimum.count, self._wait_for_recorder, self._flush_queues)
             self._pod = Pod(cluster, volume, self._clock, links, relay.offer)
         self._refusal: Degradation | None = None
-        """Why a Store without mirrors does not serve its data."""
+        """The problem that keeps a Store without mirrors from serving its data, or None."""
         self._election: asyncio.Task[None] | None = None
-        """Runs until this pod is the primary and serves. None if the Store has no mirrors."""
+        """The task that runs until this pod is the primary and serves, or None if the Store has no mirrors."""
         self._handover: asyncio.Task[None] | None = None
         self._backups = BackupServicer(directory, self._backup_source)
         self._serving: ServingStore | None = None
-        """Set once this pod has opened the queues."""
+        """The open queues and protocols, or None until this pod has opened the queues."""
         self._recorder: LossRecorder
         self._checked_older_pods: Sequence[str] = []
-        """The `_older_pods` against which the configuration was last checked."""
+        """The mirror pods with an older release that were known when the configuration was last checked."""
         self._has_recorder = asyncio.Event()
         self._desired: DesiredState
         self._backend = QueueBackend(directory, self._open)
@@ -140,12 +144,15 @@ class StoreService(BaseService[Store, Selection]):
             self._pod.comparisons if self._pod else tuple,
         )
         self._calls: OpenCalls | None = None
-        """Set once the gRPC server listens."""
+        """The open gRPC calls, or None until the gRPC server listens."""
         self._bytes_per_grpc_connection = CONNECTION_BYTES
         self._listeners = Listeners(self._connections, relay)
 
     def listening(self, server: GrpcServerInfo) -> None:
-        """See `SocketService`."""
+        """Connect this service to the gRPC server once it listens.
+
+        `server` has the server's settings, port and call authorizer. See `SocketService`.
+        """
         self._callers.attach(server)
         server.guard.logins = self._grpc_connections
         self._listeners.grpc = server.settings
@@ -183,9 +190,11 @@ class StoreService(BaseService[Store, Selection]):
                 self._serving.hub.check_progress()
 
     async def _watch_configuration(self) -> None:
-        """Apply the configuration again if it would have another result. On Kubernetes, nobody else would.
+        """Reapply the current configuration whenever the outcome would now be different.
 
-        That is so after the deletion of an object that differed from its imported entry, or the upgrade of a mirror.
+        This is needed because the operator does not resend an unchanged configuration. The outcome changes when a
+        mirror pod is upgraded. It also changes when someone deletes an object that conflicted with a definition in a
+        StoreImport.
         """
         while True:
             await self._clock.sleep(IMPORT_SECONDS)
@@ -202,7 +211,10 @@ class StoreService(BaseService[Store, Selection]):
         return select(document, self._identity, self._checked_older_pods)
 
     def _read_users(self, selection: Selection) -> Users:
-        """Return the users of a selection, and add their violations to its results."""
+        """Read the StoreUsers of the configuration in `selection`, and return them.
+
+        Their errors are added to the selection's validation results.
+        """
         rules = rules_of(selection.resource) if selection.resource else self._access
         check = partial(self._callers.check_certificate, rules)
         users = self._authenticator.users.updated(selection.document, self._identity, check)
@@ -239,19 +251,26 @@ class StoreService(BaseService[Store, Selection]):
     def _with_routing_problems(
         self, results: Sequence[ResourceResult], imports: Mapping[str, Report], routes: list[Degradation]
     ) -> list[ResourceResult]:
-        """Add the problems of the StoreImports, and the Store's warnings about routes."""
+        """Return the resources' validation results, with import problems and routing warnings added.
+
+        An import's problems go to the result of its StoreImport. Warnings about bindings and forwarding routes go to
+        the result of the Store.
+        """
         reports = {("StoreImport", self._identity[0], name): report for name, report in imports.items()}
         if routes:
-            reports[self.resource] = Report([], [each.message for each in routes])
+            reports[self.resource] = Report([], [route.message for route in routes])
         return [
-            each.with_violations(*report.violations)._replace(warnings=(*each.warnings, *report.warnings))
-            if (report := reports.get(each.identity))
-            else each
-            for each in results
+            result.with_violations(*report.violations)._replace(warnings=(*result.warnings, *report.warnings))
+            if (report := reports.get(result.identity))
+            else result
+            for result in results
         ]
 
     async def plan(self, document: ConfigDocument) -> Plan:
-        """Return the results that `apply` would give, and which queues it would detach or adopt."""
+        """Preview a configuration without applying it, and return each resource's validation result.
+
+        The plan also lists the queues whose data would be detached (kept, but no longer served) or taken into use.
+        """
         selection = select(document, self._identity, self._older_pods())
         users = self._read_users(selection)
         store = selection.resource or self._applied
@@ -266,7 +285,10 @@ class StoreService(BaseService[Store, Selection]):
         return Plan(results, changes)
 
     async def _apply_queues(self, store: Store, desired: DesiredState) -> dict[str, FieldViolation]:
-        """Apply a configuration to the queues, unless this pod is a mirror. Returns the violations by name."""
+        """Apply a configuration to the queues, unless this pod is a mirror.
+
+        Return the configuration errors by resource name.
+        """
         self._applied = self._backend.store = store
         self._shares = MemoryShares.of(store.spec)
         self._desired = desired
@@ -327,7 +349,7 @@ class StoreService(BaseService[Store, Selection]):
 
     @property
     def _replica(self) -> Pod | None:
-        """This pod's part in the replication; None if the Store has no mirrors."""
+        """The object that runs this pod as a mirror or as the primary; None if the Store has no mirrors."""
         return self._pod if self._election else None
 
     @property
@@ -392,13 +414,20 @@ class StoreService(BaseService[Store, Selection]):
             await self.data_changed()
 
     def ready(self) -> bool:
-        """Return whether calls succeed here. With mirrors, rollouts and evictions rely on it to mean "in sync"."""
+        """Return whether this pod is ready to serve calls.
+
+        In a Store with mirrors, a ready pod must also be in sync, because rollouts and evictions rely on that.
+        """
         if self._refusal or self._disk.stalled:
             return False
         return self._replica.ready() if self._replica else True
 
     async def route(self, call: grpc.HandlerCallDetails, handler: Handler) -> Handler:
-        """Forward client calls to the primary, if that is another pod. Otherwise, apply their virtual host."""
+        """Return the handler for a client's gRPC call.
+
+        If another pod is the primary, the handler forwards the call there. Otherwise it runs the call in the virtual
+        host that the client chose.
+        """
         handler = with_chosen_host(call, handler)
         return await self._replica.forwarder.route(call, handler) if self._replica else handler
 
@@ -424,7 +453,10 @@ class StoreService(BaseService[Store, Selection]):
             self._handover = self._tasks.spawn("handover", partial(self._hand_over, self._pod))
 
     async def _hand_over(self, pod: Pod) -> None:
-        """Let a mirror take over now: closing the queues, and slow clients, can take seconds."""
+        """Commit pending writes, and hand the primary role over to a mirror.
+
+        This is done early in a shutdown, because closing the queues and waiting for slow clients can take seconds.
+        """
         if self._serving:
             self._serving.hub.prepare_handover()
             with suppress(TimeoutError):
@@ -471,7 +503,7 @@ class StoreService(BaseService[Store, Selection]):
         return [*found, *mirrors] if self._election else [*found, self._refusal or NOT_CONFIGURED]
 
     def warnings(self) -> Sequence[Degradation]:
-        """Report the queues whose consumers may be stuck."""
+        """Return a warning for each queue whose consumers may be stuck."""
         queues = self._serving.hub.hanging_queues() if self._serving else ()
         return [_about(queue, Degradation("ConsumersStalled", HOLDING)) for queue in queues]
 
@@ -485,7 +517,10 @@ class StoreService(BaseService[Store, Selection]):
         return self._applied.spec.memory.limit if self._applied else 0
 
     def stream_limit(self) -> int | None:
-        """Return an upper bound on the number of clients' streams. On a primary, the budget admits each of them."""
+        """Return an upper bound on the client gRPC streams that fit in memory, or None if not configured yet.
+
+        On a primary, the memory budget also admits each stream individually.
+        """
         if self._applied is None:
             return None
         streams = self._connections.stream_quota
@@ -496,14 +531,17 @@ class StoreService(BaseService[Store, Selection]):
 
     @property
     def _forwards(self) -> bool:
-        """Whether this pod is a mirror, which forwards the streams of clients."""
+        """Whether this pod is a mirror, and so forwards its clients' gRPC streams to the primary."""
         return self._election is not None and self._serving is None
 
     def _grpc_connection_bytes(self) -> int:
         return self._calls.connections * self._bytes_per_grpc_connection if self._calls else 0
 
     def _other_stream_bytes(self) -> int:
-        """Return the memory of the streams that the budget has not admitted, such as backups and forwarded ones."""
+        """Return the estimated memory of the gRPC streams that are not already charged to the memory budget.
+
+        Examples are backups, and streams that a mirror forwards to the primary.
+        """
         admitted = self._connections.stream_quota.counts.total()
         others = max(0, len(self._calls.streams) - admitted) if self._calls else 0
         return others * (forwarding.STREAM_BYTES if self._forwards else STREAM_BYTES)
@@ -541,11 +579,14 @@ def exit_immediately(problem: str) -> NoReturn:
 
 
 def degradations(hub: QueueHub) -> list[Degradation]:
-    """Return the alarms and the queue and storage problems of an open hub."""
+    """Return the Store's current problems: its alarms, unhealthy queues and storage problems.
+
+    `hub` is the open `QueueHub`, which runs the queues.
+    """
     snapshot = hub.snapshot()
     found = [Degradation(f"{alarm.kind.capitalize()}Alarm", alarm.message) for alarm in snapshot.alarms]
     for queue in hub.unhealthy_queues():
-        found += (_about(queue, each) for each in _problems(queue))
+        found += (_about(queue, issue) for issue in _problems(queue))
     if UNCOUNTED in snapshot.persistent.holds:
         problem = "a queue was unreadable at startup, so no disk space is reclaimed: repair or purge it, then restart"
         found.append(Degradation("DeletionHeld", problem))
@@ -553,7 +594,10 @@ def degradations(hub: QueueHub) -> list[Degradation]:
 
 
 def _ignored_settings(hub: QueueHub, older_pods: Sequence[str]) -> Iterator[Degradation]:
-    """Report the settings that queues already had when an older mirror connected, too late for a refusal."""
+    """Yield a problem for each queue setting in use that a mirror pod with an older release would ignore.
+
+    Such settings are normally refused. These were not, because the queues already had them when that mirror connected.
+    """
     for setting in NEEDING_UPGRADED_PODS if older_pods else ():
         if names := [name for name, queue in hub.router.queues.items() if getattr(queue.spec, setting.attribute)]:
             more = f" and {len(names) - 1} more" if len(names) > 1 else ""
@@ -579,16 +623,23 @@ def _problems(queue: store_pb2.QueueStatus) -> Iterator[Degradation]:
 
 
 def _about(queue: store_pb2.QueueStatus, problem: Degradation) -> Degradation:
-    """Name the queue that has a problem. If no StoreQueue can show the problem, the Store does."""
+    """Label a problem with the queue that it concerns, so that it appears in the StoreQueue's status.
+
+    If the queue has no StoreQueue resource, the problem appears in the Store's status.
+    """
     if queue.internal or queue.HasField("declaration"):
         return problem._replace(message=f"queue {queue.name!r}: {problem.message}")
     return problem._replace(kind="StoreQueue", name=queue.resource or queue.name)
 
 
 EXCLUDED = (f"{DATA}/{TRANSIENT}", f"{DATA}/{INDEXES}", f"{DATA}/{SCRATCH}", state_file.NAME, RETAINED)
-"""Paths omitted from backups: data that startup discards, and replica state (a restored Store is a new cluster)."""
+"""Paths that backups omit.
+
+Some hold data that is discarded at startup anyway. The others hold replication state, which does not apply because a
+restored Store starts a new cluster.
+"""
 
 
 def backup_source(store: Store) -> BackupSource:
-    """Select the Store's durable data."""
+    """Describe what to include in a backup of the Store: its data directory, without the `EXCLUDED` paths."""
     return BackupSource(store, EXCLUDED, store.spec.storage.free_limit)

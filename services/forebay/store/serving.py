@@ -1,4 +1,4 @@
-"""What exists only while a pod serves clients: the queues, the broker, and the state of the protocols."""
+"""The parts of a Store that exist only while its pod serves clients: queues, broker and protocol servers."""
 
 import asyncio
 from collections.abc import Callable, Iterator
@@ -37,7 +37,7 @@ from forebay.store.tenancy.usage import collect_usage
 
 
 class ServingStore:
-    """Owns an open hub and everything above it, and starts and stops them in order."""
+    """Owns the open queues, the broker and the protocol servers, and starts and stops them in order."""
 
     def __init__(
         self,
@@ -59,7 +59,7 @@ class ServingStore:
         self.imports = Imports(self.broker)
         self.claims = RevokedClaims(hub, connections.authenticator)
         self.started = False
-        """Whether clients may use it."""
+        """Whether the Store has started serving clients."""
         self._management = management_api(name, self.broker, connections, node)
         self._amqp_routes = Routes(self.broker.topology)
         self._lifecycle = lifecycle
@@ -88,7 +88,7 @@ class ServingStore:
         self._running: list[asyncio.Task[None]] = []
 
     async def load(self) -> None:
-        """Recover what clients have declared and subscribed to."""
+        """Recover the clients' durable state: declared queues, exchanges, bindings and MQTT subscriptions."""
         await self.broker.load(self._tasks)
         self.imports.load()
         self.broker.route_owners.load(self.imports.has_declared)
@@ -97,7 +97,10 @@ class ServingStore:
         await self._management.open()
 
     def serve(self, spec: StoreSpec) -> None:
-        """Apply the settings and, the first time, start serving. All queues must be bound."""
+        """Apply the Store's settings and, on the first call, start the background tasks that serve clients.
+
+        All queues must already have their bindings.
+        """
         self.broker.charge_configured_queues()
         self.mqtt.reconfigure(spec.mqtt)
         self.claims.release()
@@ -113,35 +116,48 @@ class ServingStore:
             self._running.append(self._tasks.spawn("undo copies", self._undo_space.run))
 
     def review_routes(self, spec: StoreSpec) -> None:
-        """Suspend the routes that the present users and grants do not allow, and resume the others."""
+        """Check that the user who created each binding or forwarding route still has the permissions for it.
+
+        Suspend the bindings and routes that are no longer permitted, and resume those that are permitted again.
+        """
         users = self._connections.authenticator.users
         self.broker.route_owners.review(Access(users.by_name, spec.grants, users.configured))
 
     def degradations(self) -> Iterator[Degradation]:
-        """Yield the problems of single tenants."""
+        """Yield the problems that affect only some of the Store's users.
+
+        These are virtual hosts that are out of disk space, and dead letters that cannot be delivered. They also include
+        bindings and forwarding routes whose creators have lost access or no longer exist.
+        """
         yield from (Degradation("VirtualHostFull", problem) for problem in self._disk.full.values())
         yield from self.broker.set_aside.degradations()
         yield from self.broker.route_owners.problems()
 
     def protocols(self) -> dict[str, Callable[[Client], ClientProtocol]]:
-        """Return the protocol of each listener."""
+        """Return the factory that creates a connection's protocol handler, for each listener name."""
         amqp = partial(AmqpConnection, self.broker, self._amqp_routes)
         mqtt = partial(MqttConnection, self.broker, self.mqtt)
         return {"amqp": amqp, "amqps": amqp, "mqtt": mqtt, "mqtts": mqtt, "management": self._management.connection}
 
     def quiesce(self) -> None:
-        """Prepare for the end of all connections, which must neither delete queues nor publish wills."""
+        """Begin a shutdown: disconnect the MQTT clients without publishing their wills.
+
+        From now on, consumers that leave do not trigger the auto-deletion of queues.
+        """
         self.broker.queues.stopping = True
         self.mqtt.stop()
 
     async def flush(self) -> None:
-        """Wait until everything so far is committed."""
+        """Wait until all changes made so far to the queues and the MQTT state are committed."""
         if self.started:
             await self.broker.mqtt_state.flush()
         await self.hub.flush()
 
     async def close(self) -> None:
-        """Close each part before those that it writes to."""
+        """Close the protocol servers, the broker and then the queues.
+
+        Each component closes before the ones that it writes to.
+        """
         for task in self._running:
             task.cancel()
         await asyncio.gather(*self._running, return_exceptions=True)
@@ -155,7 +171,7 @@ class ServingStore:
         await self.hub.close()
 
     def collect(self) -> Iterator[Metric]:
-        """Yield the metrics."""
+        """Yield the Prometheus metrics of the queues, the broker, the quotas and MQTT."""
         if self.started:
             yield from service_metrics(self.hub.snapshot(), self.broker.list_queues(UNRESTRICTED).all())
             yield from self.broker.collect()

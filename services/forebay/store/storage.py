@@ -55,11 +55,19 @@ log = structlog.stdlib.get_logger(__name__)
 INDEXES = "places"
 """Subdirectory of `DATA` for the message stores' indexes, if they are on disk."""
 LOW_SPACE_FACTOR = 1.25
-"""All garbage is reclaimed below this multiple of `storage.freeLimit`, which includes the alarm's hysteresis."""
+"""Multiple of `storage.freeLimit` that sets the threshold for low disk space.
+
+With less free space than that, the space of all deleted data is reclaimed. The factor covers the extra space needed to
+clear the disk alarm.
+"""
 
 
 class StoredQueue(NamedTuple):
-    """The contents of a queue: ready and unacknowledged messages together."""
+    """The message count, total size and maximum priority of a queue on disk.
+
+    The count includes both ready and unacknowledged messages. `claimed` says whether a reader, such as Spark, has the
+    exclusive right to consume the queue.
+    """
 
     messages: int
     bytes: int
@@ -68,7 +76,10 @@ class StoredQueue(NamedTuple):
 
     @classmethod
     def of(cls, queues: Sequence[BackingQueue], max_priority: int) -> "StoredQueue":
-        """Add up the parts of one queue, priority 0 first."""
+        """Sum up the message count and size of one stored queue.
+
+        `queues` is either its single backing queue, or one backing queue for each priority level, from 0 up.
+        """
         messages = sum(len(queue) + queue.unacked for queue in queues)
         # Other levels than the first may still have the marks that an earlier release wrote to them.
         claimed = any(name.startswith(OWNER_MARK) for queue in queues[:1] for name in queue.marks())
@@ -76,40 +87,50 @@ class StoredQueue(NamedTuple):
 
 
 class CountedBodies:
-    """The persistent message store as queues use it: references are released only while their counts are known.
+    """A wrapper of the persistent message store that ignores removals while reference counts are unknown.
 
-    After an unclean stop every count is 0 until the recount, which an unreadable queue prevents. A release would then
-    drop a body that other queues share.
+    After an unclean shutdown, every body's count is 0 until the references of all queues are counted again. That cannot
+    finish while a queue is unreadable. Removing a reference in that state would delete a body that other queues still
+    need.
     """
 
     def __init__(self, store: MessageStore) -> None:
         self._store = store
         self.counted = UNCOUNTED not in store.stats.holds
         self.complete = store.report.clean
-        """No queue refers to a missing body, as far as a clean stop or a recount has shown."""
+        """Whether all message bodies that the queues refer to are known to be stored.
+
+        It is true after a clean shutdown, or after a recount of the references has found none missing.
+        """
 
     async def fetch(self, ids: Sequence[bytes]) -> list[bytes | None]:
-        """See `Bodies`."""
+        """Return the contents in the order of the IDs, with None for any that is missing or damaged."""
         return await self._store.fetch(ids)
 
     def remove(self, ids: Sequence[bytes]) -> None:
-        """See `Bodies`."""
+        """Drop one reference to each ID."""
         if self.counted:
             self._store.remove(ids)
 
 
 @dataclass(frozen=True)
 class Storage:
-    """The open disk and message stores. Create it with `open`."""
+    """The storage that a Store's queues share, such as its message stores and write-ahead log.
+
+    Create it with `open`.
+    """
 
     disk: Disk
     persistent: MessageStore
     transient: MessageStore
     bodies: CountedBodies
     environment: QueueEnvironment
-    """Template with which queues are opened."""
+    """The disk, message stores and other dependencies that all queues are opened with."""
     preloaded: dict[str, LoggedIndex]
-    """Indexes that recovery or a mirror has opened, by directory. Queues take them over without reading a file."""
+    """The queue indexes that are already open because of recovery or mirroring, by directory.
+
+    A queue that starts reuses its index from here, without reading the files again.
+    """
     indexes: IndexUsage
     reserve: Reserve
     reclaimer: Reclaimer
@@ -119,9 +140,9 @@ class Storage:
     fault: DiskFault
     scrubber: Scrubber
     writer: Worker = field(default_factory=lambda: Worker("store-commit"))
-    """Appends to the log."""
+    """The worker thread that appends to the write-ahead log."""
     vanished: set[str] = field(default_factory=set)
-    """UIDs of the queues whose directories `open` has found missing."""
+    """UIDs of the queues whose directories were found to be missing when the storage was opened."""
 
     @classmethod
     async def open(cls, directory: Path, clock: Clock, index_location: IndexStorage = IndexStorage.MEMORY) -> "Storage":
@@ -145,7 +166,10 @@ class Storage:
         return storage
 
     def _finish_restore(self, directory: Disk) -> None:
-        """At the first start after a restore, renew the incarnation of every queue, detached ones too. Blocks."""
+        """At the first start after a restore from backup, invalidate the positions that readers have saved.
+
+        This covers the positions (offsets) in every queue, including the queues that are not in use. The call blocks.
+        """
         if not directory.exists(RESTORED):
             return
         for uid in self.stored():
@@ -172,7 +196,10 @@ class Storage:
         index: Callable[[str], MessageIndex] = lambda name: SlabIndex(trusted_ids=True),
         reserve: Reserve | None = None,
     ) -> "Storage":
-        """Like `open`, on any `Disk`. If `checked`, queues verify their invariants after each operation."""
+        """Open and recover the message stores on the given `Disk`.
+
+        If `checked` is set, queues verify their invariants after each operation.
+        """
         spare = reserve or Reserve()
         await in_thread(lambda: spare.retry(lambda: disk.make_folder(queue_directory.QUEUES)))
         fault = DiskFault()
@@ -226,7 +253,10 @@ class Storage:
         )
 
     def temporary_environment(self) -> QueueEnvironment:
-        """Return the environment of a new temporary queue."""
+        """Return the disk and other dependencies with which to open a new temporary queue.
+
+        Its files are never synced. Any that remain on disk are deleted at the next startup.
+        """
         open_index = partial(QueueIndex, usage=self.indexes, reserve=self.reserve, fault=self.fault, damage=self.damage)
         return replace(self.environment, disk=ScratchDisk(self.disk), open_index=open_index)
 
@@ -236,37 +266,44 @@ class Storage:
         self.limit_unsaved(MemoryShares.of(spec).unsaved)
 
     def limit_unsaved(self, size: int) -> None:
-        """Set the memory for index entries that await a checkpoint."""
+        """Set the bytes of memory that all queue indexes together may use for entries awaiting a checkpoint."""
         self.indexes.memory_budget = size
         self.trimmer.update_limit()
 
     def keep_free(self, size: int) -> None:
-        """Reclaim all garbage whenever the free space comes close to this many bytes."""
+        """Set the minimum free disk space in bytes.
+
+        When free space gets close to it, the space of all deleted messages is reclaimed at once.
+        """
         self.reclaimer.low_space_bytes = int(size * LOW_SPACE_FACTOR)
 
     @property
     def damage(self) -> DamageLog:
-        """The damage of the bodies, the indexes and the write-ahead log."""
+        """The log of the damage found in the message bodies, the queue indexes and the write-ahead log."""
         return self.persistent.damage
 
     @property
     def size_bytes(self) -> int:
-        """The disk space of all messages and indexes, with their garbage."""
+        """The bytes of disk space that all messages and indexes use, including space not yet reclaimed."""
         return self.persistent.size_bytes + self.transient.size_bytes + self.indexes.total.size
 
     @property
     def recount_needed(self) -> bool:
-        """Whether references must be recounted before publishing, as after an unclean shutdown."""
+        """Whether the queues' references to message bodies must be counted again before publishing can start.
+
+        This is the case, for example, after an unclean shutdown.
+        """
         return not self.bodies.complete
 
     async def recount(self, queues: Sequence[BackingQueue | QueueIndex], detached: Sequence[str]) -> list[list[bytes]]:
-        """Count the references of the open queues and of the others, which are given by uid.
+        """Rebuild the reference counts of all message bodies, as is needed after an unclean shutdown.
 
-        Returns the IDs of the missing bodies for each open queue.
-        Raises `MessageStoreError` or `OSError` if a queue cannot be read.
+        It counts the open `queues`, and the queues in `detached`, which are not running and are given by UID. Returns
+        the IDs of the missing bodies for each open queue. Raises `MessageStoreError` or `OSError` if a queue cannot be
+        read.
         """
         others = await in_thread(
-            lambda: [self.preload(each.directory) for uid in detached for each in self._levels(uid)]
+            lambda: [self.preload(level.directory) for uid in detached for level in self._levels(uid)]
         )
         references = chain.from_iterable(queue.references() for queue in (*queues, *others))
         async with self.trimmer.lock:
@@ -278,13 +315,19 @@ class Storage:
         return await in_thread(lambda: [[id for id, _ in queue.references() if id in missing] for queue in queues])
 
     def preload(self, directory: str) -> LoggedIndex:
-        """Open an index, and keep it open for its queue, because recovery reports damage only once. Blocks."""
+        """Open a queue index ahead of time, and keep it until its queue starts. Blocks.
+
+        It is not closed in between, because the damage found while opening it would not be reported a second time.
+        """
         if directory not in self.preloaded:
             self.preloaded[directory] = self.logged.open(directory)
         return self.preloaded[directory]
 
     async def inspect(self, uid: str) -> StoredQueue:
-        """Read the index of a detached queue. Raises `MessageStoreError` or `OSError`."""
+        """Return the message count and size of a queue that is not running, by reading its index.
+
+        Raises `MessageStoreError` or `OSError`.
+        """
         max_priority = queue_directory.stored_max_priority(self.disk.names(queue_directory.queue_path(uid)))
         async with self._opened([uid]) as levels:
             # Its count would be too low, and a queue that looks empty is erased.
@@ -294,7 +337,10 @@ class Storage:
 
     @asynccontextmanager
     async def _opened(self, uids: Sequence[str]) -> AsyncIterator[list[BackingQueue]]:
-        """Open every priority level of these detached queues."""
+        """Open all priority levels of the queues with these UIDs, for the duration of the `with` block.
+
+        The queues must not be running.
+        """
         async with AsyncExitStack() as stack:
             levels = []
             for environment in chain.from_iterable(map(self._levels, uids)):
@@ -314,7 +360,10 @@ class Storage:
         log.info("detached queue erased", uid=uid)
 
     def _erase_remains(self, path: str) -> None:
-        """Delete a queue's directory. A level that stayed open would take its missing files for a disk error."""
+        """Delete a queue's directory, after closing any of its indexes that are still open.
+
+        An index that stayed open would mistake its missing files for a disk error.
+        """
         for directory in queue_directory.index_directories(self.disk, path):
             self.preloaded.pop(directory, None)
             if (index := self.logged.find(directory)) is not None:
@@ -328,11 +377,11 @@ class Storage:
         return sorted(self.disk.names(queue_directory.QUEUES))
 
     def has(self, uid: str) -> bool:
-        """Return whether `stored` would list a queue."""
+        """Return whether the queue with this UID has a directory on disk."""
         return uid not in ("", ".", "..") and "/" not in uid and self.disk.exists(queue_directory.queue_path(uid))
 
     def _levels(self, uid: str) -> Iterator[QueueEnvironment]:
-        """Yield the site of each priority level of a queue that is not running."""
+        """Yield the directory and dependencies needed to open each priority level of a stopped queue."""
         for directory in queue_directory.index_directories(self.disk, queue_directory.queue_path(uid)):
             names = self.disk.names(directory)
             if names and not any(name.endswith(kind.value) for name in names for kind in Kind):
@@ -340,7 +389,7 @@ class Storage:
             yield replace(self.environment, directory=directory)
 
     async def close(self) -> None:
-        """Commit pending contents, empty the log and stop the threads."""
+        """Write pending message bodies to disk, empty the write-ahead log, and stop the storage threads."""
         self.logged.begin_stop()
         try:
             await in_thread(self.writer.close)
@@ -363,7 +412,10 @@ class Storage:
 
 @asynccontextmanager
 async def closed_on_error(storage: Storage) -> AsyncIterator[None]:
-    """Close a storage if the block fails. Its background work must not go on beside that of the next one."""
+    """Close `storage` if the `with` block raises an exception.
+
+    Otherwise, its background work would keep running alongside that of the next `Storage` that is opened.
+    """
     try:
         yield
     except Exception:

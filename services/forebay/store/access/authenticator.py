@@ -17,9 +17,15 @@ K = TypeVar("K")
 V = TypeVar("V")
 
 FREE_GUESSES, GUESS_SECONDS = 10, 5.0
-"""An address may try this many wrong passwords for a user at once, and then one per interval."""
+"""Limits on password guessing, for each pair of client address and user name.
+
+`FREE_GUESSES` wrong passwords are allowed at once. After that, one guess is allowed every `GUESS_SECONDS`.
+"""
 MAX_TRACKED = 10_000
-"""Limits both the addresses that guess and the wrong passwords that are remembered."""
+"""Maximum size of each of the two tables that throttle failed logins.
+
+One tracks pairs of client address and user name. The other remembers recent wrong passwords.
+"""
 
 
 class LoopbackOnlyError(UnauthenticatedError):
@@ -27,7 +33,7 @@ class LoopbackOnlyError(UnauthenticatedError):
 
 
 class Authenticator:
-    """Identifies users. Its errors state the cause, so they are for the log and not for an unknown client."""
+    """Authenticates users. Its errors state the cause of a failure, so they are for the log and not for the client."""
 
     def __init__(self, clock: Clock) -> None:
         self.users = Users()
@@ -35,12 +41,15 @@ class Authenticator:
         self._clock = clock
         self._checker = PasswordChecker()
         self._failures: OrderedDict[tuple[str, str], float] = OrderedDict()
-        """By address and user: when all failures are forgotten."""
+        """For each client address and user name, the time by which its failed logins no longer count for throttling."""
         self._known_wrong: OrderedDict[int, None] = OrderedDict()
-        """Hashes of the attempts that have failed, with the most recently repeated one last."""
+        """Hashes of the login attempts that had a wrong password, with the most recently tried one last.
+
+        An attempt that is listed here does not count toward the login throttle again.
+        """
 
     def replace(self, users: Users) -> None:
-        """Use a new configuration, and revoke the users that it has restricted or removed."""
+        """Switch to a new set of users, and revoke the logins of users who were removed or lost access."""
         for name, user in self.users.by_name.items():
             if users.by_name.get(name) is not user:
                 user.revoke()
@@ -50,7 +59,7 @@ class Authenticator:
         self.is_configured = True
 
     def has_password(self, name: str) -> bool:
-        """Return whether a user or device can log in with this name."""
+        """Return whether `name` is the login name of a user or device that has a password."""
         return name in self.users.by_device or (name in self.users.logins and bool(self.users.logins[name].passwords))
 
     def by_password(self, name: str, password: bytes, peer: Address, loopback: bool) -> User:
@@ -97,10 +106,11 @@ class Authenticator:
             raise _failed(f"{peer.host} has tried too many passwords for {name!r}: stop that client", "LOGIN_THROTTLED")
 
     def _wrong_password(self, name: str, password: bytes, peer: Address, expected: Hashable) -> UnauthenticatedError:
-        """Count a guess, and return its error.
+        """Count a wrong password toward the login throttle of this address and user, and return the error.
 
-        Clients that repeat outdated passwords learn nothing, and may share their address with others. So an attempt
-        counts only once, until the `expected` password changes and makes it a guess again.
+        Repeating the same wrong password counts only once. A client with an outdated password learns nothing by
+        repeating it, and may share its address with other clients. The attempt counts again once the `expected`
+        password has changed.
         """
         key = peer.host, name
         attempt = hash((key, password, expected))
@@ -119,7 +129,7 @@ class Authenticator:
         return user
 
     def by_authority(self, authority: bytes, device: str, loopback: bool) -> User:
-        """Return the user whose fleet a verified certificate belongs to. Raises `UnauthenticatedError`."""
+        """Return the user whose device CA has signed a verified client certificate. Raises `UnauthenticatedError`."""
         if (user := self.users.by_authority.get(authority)) is None:
             raise _failed("no valid StoreUser has the certificate's authority in spec.devices")
         if not (0 < len(device) <= MAX_NAME_LENGTH and device.isprintable() and set(device).isdisjoint("/+#*")):
@@ -130,7 +140,7 @@ class Authenticator:
         return user
 
     def without_credentials(self, name: str, loopback: bool = True) -> User:
-        """Return a user. Raises `UnauthenticatedError`."""
+        """Return the user with this name without checking credentials. Raises `UnauthenticatedError`."""
         if (user := self.users.by_name.get(name)) is None:
             raise _failed(f"no valid StoreUser has the name {name!r}")
         _check_origin(user, loopback)

@@ -1,4 +1,4 @@
-"""Permissions that are written as MQTT filters. No I/O."""
+"""Checks which topics a client may use, when its permissions are given as MQTT topic filters. No I/O."""
 
 import re
 from collections.abc import Iterable, Mapping
@@ -15,27 +15,30 @@ _PLACEHOLDER = re.compile(r"\{(username|clientId)\}")
 
 
 def filter_of_binding(key: str) -> Levels:
-    """Return a filter that matches at least the topics of a binding key."""
-    levels = ["+" if each == "*" else each for each in swap_separators(key).split("/")]
+    """Convert an AMQP binding key to an MQTT filter that matches the same topics, and possibly more."""
+    levels = ["+" if level == "*" else level for level in swap_separators(key).split("/")]
     return levels[: levels.index("#") + 1] if "#" in levels else levels
 
 
 class Rules(NamedTuple):
-    """The filters of one or more `MqttRule`s."""
+    """The MQTT topic filters that a client may publish to, may subscribe to, or is denied.
+
+    They are collected from one or more `MqttRule`s.
+    """
 
     publish: tuple[str, ...] = ()
     subscribe: tuple[str, ...] = ()
     deny: tuple[str, ...] = ()
 
     def plus(self, rule: MqttRule) -> "Rules":
-        """Return these filters and those of another rule."""
+        """Return a copy of this rule set, extended by the publish, subscribe and deny filters of `rule`."""
         return Rules(self.publish + rule.publish, self.subscribe + rule.subscribe, self.deny + rule.deny)
 
     def includes(self, other: "Rules") -> bool:
-        """Return whether these rules allow at least what the others do, and deny no more."""
+        """Return whether these rules allow at least what `other` allows, and deny no more than it denies."""
         pairs = (self.publish, other.publish), (self.subscribe, other.subscribe), (other.deny, self.deny)
         return all(
-            any(covers(each.split("/"), wanted.split("/")) for each in wide)
+            any(covers(broad.split("/"), wanted.split("/")) for broad in wide)
             for wide, narrow in pairs
             for wanted in set(narrow).difference(wide)
         )
@@ -52,7 +55,10 @@ class TopicFilters:
     __slots__ = ("_read", "_write")
 
     def __init__(self, ranks: Iterable[Rules], username: str, client_id: str) -> None:
-        """The first of `ranks` that has a matching filter decides. Within each, `deny` comes first."""
+        """Build the filters from `ranks`, which are rule sets in order of precedence.
+
+        The first set with a matching filter decides, and within each set `deny` comes first.
+        """
         names = {"username": username, "clientId": client_id}
         self._write: list[_Entry] = []
         self._read: list[_Entry] = []
@@ -62,7 +68,7 @@ class TopicFilters:
             self._read += denied + _entries(rules.subscribe, names, allows=True)
 
     def allows(self, permission: Permission, address: str) -> bool:
-        """Return whether it may publish (write) or receive (read) a message."""
+        """Return whether the client may publish (write) or receive (read) a message with this address."""
         topic = swap_separators(address).split("/")
         for levels, allows in self._write if permission is Permission.WRITE else self._read:
             if covers(levels, topic) or (not allows and "#" in topic and intersection(levels, topic)):
@@ -70,14 +76,22 @@ class TopicFilters:
         return False
 
     def allows_all(self, permission: Permission, wanted: Levels) -> bool:
-        """Like `allows`, for every topic of a filter. One filter of the rules must cover them all."""
+        """Return whether the client has a permission for every topic that the MQTT filter `wanted` matches.
+
+        One of the client's allowed filters must cover all of these topics. Several filters that only cover them
+        together are not enough.
+        """
         for levels, allows in self._write if permission is Permission.WRITE else self._read:
             if (covers if allows else intersection)(levels, wanted):
                 return allows
         return False
 
     def readable_parts(self, pattern: str) -> list[Scope]:
-        """See `Principal`."""
+        """Narrow the MQTT topic filter `pattern` to the topics that the client may read.
+
+        Each result is the overlap of `pattern` with one allowed filter. It also lists the deny filters that exclude
+        topics from that overlap.
+        """
         wanted = pattern.split("/")
         denied: list[Levels] = []
         found: dict[str, Scope] = {}
@@ -85,7 +99,7 @@ class TopicFilters:
             if not allows:
                 denied.append(levels)
             elif (part := intersection(levels, wanted)) and covers(wanted, part):
-                scope = Scope("/".join(part), tuple("/".join(each) for each in denied if intersection(each, part)))
+                scope = Scope("/".join(part), tuple("/".join(deny) for deny in denied if intersection(deny, part)))
                 if scope == Scope(pattern):
                     return [scope]
                 found.setdefault(scope.pattern, scope)
@@ -93,18 +107,22 @@ class TopicFilters:
 
 
 def _entries(filters: Iterable[str], names: Mapping[str, str], *, allows: bool) -> list[_Entry]:
-    """Put names into filters. With a name that is not plain, a filter allows nothing, or denies for every name."""
+    """Build permission entries from MQTT topic filters, with the client's names in their placeholders.
+
+    Some names are unsafe in a filter; see `is_plain_name`. For such a name, an allowing filter is dropped, and a
+    denying filter gets the wildcard `+` in that level.
+    """
     entries = []
     for text in filters:
         levels = [_with_names(level, names) for level in text.split("/")]
         if not allows or None not in levels:
-            entries.append(_Entry(tuple("+" if each is None else each for each in levels), allows))
+            entries.append(_Entry(tuple("+" if level is None else level for level in levels), allows))
     return entries
 
 
 def _with_names(level: str, names: Mapping[str, str]) -> str | None:
     if "{" not in level:
-        return intern(level)  # All devices share it.
-    if all(is_plain_name(names[each]) for each in _PLACEHOLDER.findall(level)):
+        return intern(level)  # Interned, so that all devices share the string.
+    if all(is_plain_name(names[key]) for key in _PLACEHOLDER.findall(level)):
         return _PLACEHOLDER.sub(lambda match: names[match[1]], level)
     return None

@@ -1,4 +1,4 @@
-"""What a StoreUser says about single devices. A change of it concerns only those devices."""
+"""The per-device settings of a StoreUser. Changing them affects only the devices concerned."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -15,13 +15,13 @@ _NO_RULES: Mapping[str, Rules] = {}
 
 
 class DeviceEntry(NamedTuple):
-    """The password hash of a name, and its MQTT rules by virtual host."""
+    """The password hash of one user or device name, and its MQTT topic permissions by virtual host."""
 
     password: str | None = None
     rules: Mapping[str, Rules] = _NO_RULES
 
     def includes(self, previous: "DeviceEntry") -> bool:
-        """Return whether a client that has logged in under an earlier entry has lost nothing."""
+        """Return whether this entry has the same password as `previous`, and MQTT rules that allow at least as much."""
         return self.password == previous.password and all(
             self.rules.get(host, Rules()).includes(previous.rules.get(host, Rules()))
             for host in {*self.rules, *previous.rules}
@@ -33,19 +33,22 @@ NO_ENTRY = DeviceEntry()
 
 @dataclass
 class Fleet:
-    """The devices of one user in one configuration."""
+    """The devices that log in as one user, with their passwords and MQTT rules, in one version of the configuration."""
 
     revoked: frozenset[str] = frozenset()
     passwords: dict[str, str] = field(default_factory=dict, repr=False)
-    """The hash of each device."""
+    """The password hash of each device, by device name."""
     rules: dict[str, dict[str, Rules]] = field(default_factory=dict)
-    """The MQTT rules that list names, by name and virtual host."""
+    """The MQTT rules that apply to specific user or device names, by name and virtual host."""
     violation: FieldViolation | None = None
-    """The first error. It locks out only the devices that it concerns."""
+    """The first configuration error found, which locks out only the devices that it concerns."""
 
     @classmethod
     def read(cls, user: StoreUser, document: ConfigDocument, parse: Callable[[str], PasswordFile]) -> "Fleet":
-        """Read the rules of a user, and `parse` its password files."""
+        """Build a StoreUser's device settings from its MQTT rules and password files.
+
+        `parse` is called to parse the text of each password file.
+        """
         fleet = cls()
         for granted in user.spec.permissions:
             for rule in granted.mqtt:
@@ -70,11 +73,11 @@ class Fleet:
             raise FieldError(PASSWORDS, f"line {number} of {key} in Secret {secret} is ignored: {problem}")
 
     def entry(self, device: str) -> DeviceEntry:
-        """Return what applies to one name."""
+        """Return the password hash and MQTT rules of a device."""
         return DeviceEntry(self.passwords.get(device), self.rules.get(device, _NO_RULES))
 
     def give_up(self, device: str, owner: str) -> None:
-        """Remove a device whose login belongs to another user."""
+        """Remove a device because its login name belongs to another user, `owner`."""
         del self.passwords[device]
         problem = f"the device {device!r} is ignored, because the user {owner!r} has that login: remove one of them"
         self.violation = self.violation or FieldViolation(PASSWORDS, problem)

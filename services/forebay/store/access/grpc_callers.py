@@ -18,28 +18,39 @@ if TYPE_CHECKING:
     from forebay.runtime.grpc.interceptor import CallGuard
 
 SERVICE = pb.DESCRIPTOR.services_by_name["StoreService"].full_name
-"""The only service that checks permissions."""
+"""Full name of the only gRPC service that checks the permissions of users."""
 
 
 class GrpcCallers:
-    """Admits a caller either as a user or by `spec.access`, never both, so that removing a user grants nothing."""
+    """Authorizes gRPC callers, either by a StoreUser's permissions or by the Store's `spec.access`.
+
+    A caller may not be covered by both. Otherwise, deleting its StoreUser would lift that user's restrictions while
+    `spec.access` still admitted the caller.
+    """
 
     def __init__(self, authenticator: Authenticator, pods: str) -> None:
-        """`pods` is the certificate name of the Store's own pods; empty without mirrors."""
+        """Create the object that maps gRPC callers to StoreUsers.
+
+        `pods` is the name in the TLS certificate of the Store's own pods. It is empty if the Store has no mirrors.
+        """
         self._pods = pods
         self._authenticator = authenticator
         self._guard: CallGuard | None = None
         self._has_tls = False
 
     def attach(self, server: GrpcServerInfo) -> None:
-        """Take part in a server's authorization."""
+        """Register with a gRPC server's authorizer, so that it admits the certificates of StoreUsers."""
         self._guard = server.guard
         if server.settings.tls:
             self._has_tls = True
             server.guard.authorizer.proxy, server.guard.authorizer.admits = self._pods, self._admits
 
     def check_certificate(self, rules: Sequence[AccessRule], name: str) -> None:
-        """Raise `FieldError` if a certificate would have access without its user."""
+        """Check that only its StoreUser gives a certificate name access to the Store.
+
+        Raises `FieldError` if the Store's access rules admit the name too, because deleting the user would then leave
+        the certificate unrestricted.
+        """
         if not self._has_tls or name.endswith(USER_DOMAIN):
             return
         caller = Caller((name,), secure=True, loopback=False)
@@ -54,7 +65,7 @@ class GrpcCallers:
         raise FieldError("spec.certificateName", f"{name} would be unrestricted if this user were removed: {remedy}")
 
     def principal(self, context: Context) -> Principal:
-        """Return the identity of a call."""
+        """Return the identity whose permissions apply to the current gRPC call."""
         if self._guard is None:
             return UNRESTRICTED
         # The user may have been removed since the call was admitted.
@@ -63,12 +74,16 @@ class GrpcCallers:
         return cast("User | None", call.login) or self.user_of(call.caller) or UNRESTRICTED
 
     def end_changed(self, previous: Users) -> None:
-        """End the streams of callers whose user has been added, changed or removed, or has lost a virtual host."""
+        """End the gRPC streams that a change to the users' configuration affects.
+
+        A stream ends if its caller's StoreUser was added, changed or removed, or has lost a virtual host. `previous`
+        has the users from before the change.
+        """
         users = self._authenticator.users
         removed = previous.hosts - users.hosts
         for call in self._guard.calls.streams if self._guard else ():
             named = users.named_by(call.caller.names)
-            hosts = (each.virtual_host for user in named if user for each in user.spec.permissions)
+            hosts = (granted.virtual_host for user in named if user for granted in user.spec.permissions)
             if previous.named_by(call.caller.names) != named or (removed and not removed.isdisjoint(hosts)):
                 call.end(user_changed())
 
@@ -78,7 +93,10 @@ class GrpcCallers:
         return user is not None
 
     def user_of(self, caller: Caller) -> User | None:
-        """Return the user that a caller's certificate names. Raises `UnauthenticatedError` if that has no access."""
+        """Return the StoreUser that a caller's certificate identifies, or None if the caller is not a user.
+
+        Raises `UnauthenticatedError` if that user may not log in.
+        """
         if not self._authenticator.users.named_by(caller.names) or self._is_system(caller):
             return None
         return self._authenticator.by_certificate(caller.names, caller.loopback)
@@ -88,12 +106,15 @@ class GrpcCallers:
 
 
 def check_user_method(user: str, method: str) -> None:
-    """Raise `PermissionDeniedError` for a method that does not check the permissions of users."""
+    """Raise `PermissionDeniedError` if StoreUsers may not call this gRPC method.
+
+    They may call only gRPC reflection and the Store's own API, which enforces their permissions.
+    """
     if method.partition("/")[0] not in (SERVICE, REFLECTION):
         problem = f"the StoreUser {user} may not call {method}: use a certificate that spec.access allows"
         raise PermissionDeniedError(problem, reason="ACCESS_DENIED", facts={"method": method})
 
 
 def user_changed() -> UnavailableError:
-    """Return the error for a call whose user is no longer the one that it began with."""
+    """Return the error for a call whose StoreUser has changed since the call began."""
     return UnavailableError("the StoreUser has changed: try again", reason="USER_CHANGED", retry_after=0)

@@ -14,7 +14,11 @@ PATTERN_BYTES = 256 << 10
 NOTHING = r"[^\x00-\x{10FFFF}]"
 _PLACEHOLDER = re.compile(r"\{(username|device)\}")
 _HIDES_CAPTURES = re.compile(r"\)[*+{]|\(\?[-imsU]|\\Q")
-"""Repeated groups, flags and quoted text."""
+"""Detects repeated groups, inline flags and quoted text in a permission's regular expression.
+
+Such an expression is compiled separately for each user. Other expressions are shared, with capture groups in place of
+`{username}` and `{device}`, but this syntax would make the captured names unreliable.
+"""
 
 
 @lru_cache(CACHED_PATTERNS)
@@ -31,7 +35,10 @@ def compile_pattern(pattern: str) -> Any:
 
 
 def compile_once(pattern: str) -> Any:
-    """Like `compile_pattern`, for a client's pattern, which must not occupy this module's cache or that of RE2."""
+    """Compile a regular expression like `compile_pattern`, but without caching the result.
+
+    Use it for expressions that clients supply, which must not fill this module's cache or the RE2 library's.
+    """
     compiled = compile_pattern.__wrapped__(pattern)
     re2.purge()
     return compiled
@@ -57,7 +64,10 @@ def with_names(pattern: str, username: str, device: str) -> str:
 
 
 def matches_with_names(pattern: str, text: str, username: str, device: str) -> bool:
-    """Like `matches` for the result of `with_names`, but usually without a compiled pattern for each name."""
+    """Return whether a pattern with `{username}` and `{device}` placeholders matches a text.
+
+    This usually avoids compiling a separate pattern for each name.
+    """
     if "{" not in pattern:
         return matches(pattern, text)
     if shared := _shared_pattern(pattern, len(username), len(device)):
@@ -65,7 +75,7 @@ def matches_with_names(pattern: str, text: str, username: str, device: str) -> b
         if not (match := compiled.search(text.encode(errors="replace"))):
             return False
         names = {"username": username.encode(), "device": device.encode()}
-        if all(found in (None, names[each]) for found, each in zip(match.groups(), placeholders, strict=True)):
+        if all(found in (None, names[key]) for found, key in zip(match.groups(), placeholders, strict=True)):
             return True
     # A name that the text lacks cannot match, so all such clients share a pattern too.
     if shared:
@@ -76,7 +86,11 @@ def matches_with_names(pattern: str, text: str, username: str, device: str) -> b
 
 @lru_cache(CACHED_PATTERNS)
 def _shared_pattern(pattern: str, username_length: int, device_length: int) -> tuple[Any, list[str]] | None:
-    """Compile a pattern that captures any names of these lengths, and list the placeholder of each group."""
+    """Compile a permission pattern so that all users and devices with these name lengths can share it.
+
+    Each placeholder becomes a group that captures any name. Return the regex and the placeholder of each group, or None
+    if the pattern cannot be shared.
+    """
     lengths = {"username": username_length, "device": device_length}
     numbers = count()
 

@@ -8,7 +8,7 @@ from forebay.util.qualified_names import DEFAULT_HOST, split
 
 
 class Permission(StrEnum):
-    """A kind of access to a queue or exchange."""
+    """A kind of access to a queue or exchange, as in RabbitMQ: configure, write or read."""
 
     CONFIGURE = "configure"
     WRITE = "write"
@@ -21,12 +21,15 @@ class Principal:
     name = ""
     """The login name."""
     device = ""
-    """Its name within a fleet."""
+    """The device name, if the caller is one of a user's devices; otherwise empty."""
     team = ""
-    """The namespace whose grant admits it; empty in the Store's own namespace."""
+    """The Kubernetes namespace that this caller belongs to, if the Store grants that namespace access.
+
+    It is empty for a caller from the Store's own namespace.
+    """
     restricted = False
     revision = 0
-    """Counts the changes of its permissions."""
+    """Number of times that the caller's permissions have changed."""
 
     @property
     def default_host(self) -> str:
@@ -34,69 +37,76 @@ class Principal:
         return DEFAULT_HOST
 
     def may(self, permission: Permission, resource: str) -> bool:
-        """Return whether it has a permission on the queue or exchange with this qualified name."""
+        """Return whether the caller has a permission on the queue or exchange with this qualified name."""
         return True
 
     def may_enter(self, host: str) -> bool:
-        """Return whether it has access to a virtual host."""
+        """Return whether the caller has access to a virtual host."""
         return not self.restricted
 
     def may_manage(self, tag: UserTag) -> bool:
-        """Return whether it may use the routes of the management API for which RabbitMQ requires a tag."""
+        """Return whether the caller may use the management API routes for which RabbitMQ requires this tag."""
         return not self.restricted
 
     def may_list(self, host: str) -> bool:
-        """Return whether it may list all queues, exchanges, consumers and policies of a virtual host."""
+        """Return whether the caller may list all queues, exchanges, consumers and policies of a virtual host."""
         return not self.restricted
 
     def may_monitor(self, host: str) -> bool:
-        """Return whether it may see the totals and all connections of a virtual host."""
+        """Return whether the caller may see the totals and all connections of a virtual host."""
         return not self.restricted
 
     def may_administer(self, host: str) -> bool:
-        """Return whether it may close the connections of other users in a virtual host."""
+        """Return whether the caller may close the connections of other users in a virtual host."""
         return not self.restricted
 
     def has_full_access(self, host: str) -> bool:
-        """Return whether it administers a virtual host, and may read and write all of its messages."""
+        """Return whether the caller administers a virtual host, and may read and write all of its messages."""
         return not self.restricted
 
     @property
     def administers_store(self) -> bool:
-        """Whether it administers all virtual hosts and users."""
+        """Whether the caller administers all virtual hosts and users."""
         return not self.restricted
 
     @property
     def may_impersonate(self) -> bool:
-        """Whether its messages may name another sender."""
+        """Whether the caller may publish messages that name another user as their sender."""
         return not self.restricted
 
     def may_see(self, resource: str) -> bool:
-        """Return whether listings show it the queue or exchange with this qualified name."""
-        return self.may_list(split(resource)[0]) or any(self.may(each, resource) for each in Permission)
+        """Return whether listings show the caller the queue or exchange with this qualified name."""
+        return self.may_list(split(resource)[0]) or any(self.may(permission, resource) for permission in Permission)
 
     def may_use_topic(self, permission: Permission, exchange: str, routing_key: str) -> bool:
-        """Return whether it may publish (write) or bind (read) with a routing key on a topic exchange."""
+        """Return whether the caller may publish (write) or bind (read) with a routing key on a topic exchange."""
         return True
 
     def may_receive(self, exchange: str, routing_key: str) -> bool:
-        """Return whether it may read a message directly from a topic exchange."""
+        """Return whether the caller may read a message directly from a topic exchange."""
         return self.may(Permission.READ, exchange) and self.may_use_topic(Permission.READ, exchange, routing_key)
 
     def has_filters(self, exchange: str) -> bool:
-        """Return whether MQTT filters define its topics on an exchange."""
+        """Return whether MQTT filters restrict the caller's topics on an exchange."""
         return False
 
     def readable_parts(self, exchange: str, pattern: str) -> list[Scope]:
-        """Return the parts of an MQTT filter that cover at least the topics that it may receive."""
+        """Narrow the MQTT topic filter `pattern` to what the caller may read on an exchange.
+
+        The result is a list of filters that together match every topic of `pattern` that the caller may read. A filter
+        may also match forbidden topics, so each one comes with the restrictions that must still be checked.
+        """
         return [Scope(pattern)]
 
     def for_client(self, client_id: str) -> "Principal":
-        """Return its permissions as the MQTT client with this ID."""
+        """Return the principal that applies when the caller connects as the MQTT client with this ID."""
         return self
 
     def may_forward_to(self, exchange: str) -> bool:
-        """Return whether messages may reach a topic exchange on its behalf with routing keys that nobody checks."""
+        """Return whether the caller may set up forwarding to a topic exchange with any routing key.
+
+        The routing keys of forwarded messages are not checked, so the caller must be allowed to publish to all topics.
+        """
         return True
 
 

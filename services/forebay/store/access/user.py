@@ -35,7 +35,7 @@ class PasswordHash:
 
     @classmethod
     def of(cls, password: str) -> "PasswordHash":
-        """Hash a password, so that the time of a comparison does not depend on its length."""
+        """Hash a plain-text password, so that the time to compare it does not depend on the password's length."""
         return cls(b"", hashlib.sha256(password.encode()).digest())
 
     @classmethod
@@ -61,16 +61,22 @@ class LoginSettings:
     fleet: Fleet = field(default_factory=Fleet)
 
     def matching(self, password: bytes) -> PasswordHash | None:
-        """Return the hash that accepts a password."""
-        return next((each for each in self.passwords if each.accepts(password)), None)
+        """Return the first of the user's password hashes that matches `password`, or None."""
+        return next((hashed for hashed in self.passwords if hashed.accepts(password)), None)
 
     def continues(self, previous: "LoginSettings") -> bool:
-        """Return False if all passwords were replaced at once, which ends every login."""
-        return not previous.passwords or any(each in self.passwords for each in previous.passwords)
+        """Return whether a user's clients may stay logged in when these settings replace `previous`.
+
+        They may, unless the user had passwords and none of them is still valid.
+        """
+        return not previous.passwords or any(hashed in self.passwords for hashed in previous.passwords)
 
 
 class User(TopicAccess):
-    """One version of a StoreUser. A change that takes access away revokes it, and creates another."""
+    """The permissions and login settings of one StoreUser.
+
+    If a configuration change takes access away, this object is revoked and replaced by a new one.
+    """
 
     def __init__(
         self,
@@ -81,18 +87,18 @@ class User(TopicAccess):
         team: str = "",
         topic_name: str | None = None,
     ) -> None:
-        """Raises `ValueError` if a pattern is too complex."""
+        """Compile the user's permissions. Raises `ValueError` if a pattern is too complex."""
         self.name = name
         self.spec = spec
         self.team = team
         self.login = login
         self.topic_name = name if topic_name is None else topic_name
         self.authorities = authorities
-        """The CA certificates of its fleet, in DER."""
+        """The CA certificates that sign the certificates of the user's devices, in DER."""
         self.revoked = False
-        self._tags = {implied for each in spec.tags for implied in (each, *IMPLIED_TAGS.get(each, ()))}
+        self._tags = {implied for tag in spec.tags for implied in (tag, *IMPLIED_TAGS.get(tag, ()))}
         self._store_wide_tags = self._tags.intersection(STORE_WIDE_TAGS if spec.rabbitmq_tags else ())
-        self.hosts = {each.virtual_host: each for each in spec.permissions}
+        self.hosts = {granted.virtual_host: granted for granted in spec.permissions}
         self.topics: dict[tuple[str, Permission], str] = {}
         for host, granted in self.hosts.items():
             for topic in granted.topics:
@@ -103,7 +109,7 @@ class User(TopicAccess):
             for permission in Permission:
                 compile_pattern(getattr(granted, permission))
         self._common_rules = {
-            host: reduce(Rules.plus, (each for each in granted.mqtt if each.usernames is None), Rules())
+            host: reduce(Rules.plus, (rule for rule in granted.mqtt if rule.usernames is None), Rules())
             for host, granted in self.hosts.items()
             if granted.mqtt
         }
@@ -114,7 +120,10 @@ class User(TopicAccess):
         return self.filters_of(self.name, "")
 
     def includes(self, previous: "User") -> bool:
-        """Return whether it has all the access of an earlier version, whose connections can therefore continue."""
+        """Return whether this version of a user has all the access that the version `previous` had.
+
+        If so, the user's existing connections can stay open.
+        """
         if (self.authorities, self.team) != (previous.authorities, previous.team):
             return False
         new, old = self.spec, previous.spec
@@ -125,21 +134,21 @@ class User(TopicAccess):
             and self._tags >= previous._tags
             and self._store_wide_tags >= previous._store_wide_tags
             and self.login.fleet.entry(self.name).includes(previous.login.fleet.entry(self.name))
-            and all(self._includes_host(previous, each) for each in old.permissions)
+            and all(self._includes_host(previous, granted) for granted in old.permissions)
         )
 
     def _includes_host(self, previous: "User", granted: HostPermission) -> bool:
         host = granted.virtual_host
         if (present := self.hosts.get(host)) is None:
             return False
-        if not all(includes(getattr(present, each), getattr(granted, each)) for each in Permission):
+        if not all(includes(getattr(present, kind), getattr(granted, kind)) for kind in Permission):
             return False
         used = [
             (exchange, permission)
             for exchange, permission in self.topics
             if split(exchange)[0] == host and previous.may(permission, exchange)
         ]
-        if not all(includes(self._topic_pattern(*each), previous._topic_pattern(*each)) for each in used):
+        if not all(includes(self._topic_pattern(*key), previous._topic_pattern(*key)) for key in used):
             return False
         rules, earlier = self._common_rules.get(host), previous._common_rules.get(host)
         if rules is not None and earlier is not None:
@@ -155,7 +164,11 @@ class User(TopicAccess):
         return self.topics.get((exchange, permission), ".*").replace("{username}", with_names("{username}", name, ""))
 
     def update(self, login: LoginSettings, hosts: set[str], wider: "User | None" = None) -> None:
-        """Apply a configuration that takes no access away, or only that to virtual hosts which no longer exist."""
+        """Update this user in place, after a configuration change that takes no permission away.
+
+        `wider` has the user's new permissions, if they have changed. `hosts` are the existing virtual hosts. The user
+        loses access to any host that is not among them.
+        """
         has_changed = wider is not None or login.fleet.rules != self.login.fleet.rules
         self.login = login
         if wider:
@@ -167,11 +180,11 @@ class User(TopicAccess):
             self._common_rules = wider._common_rules
         before = self.hosts.keys()
         # The queues of a removed virtual host remain.
-        self.hosts = {each.virtual_host: each for each in self.spec.permissions if each.virtual_host in hosts}
+        self.hosts = {entry.virtual_host: entry for entry in self.spec.permissions if entry.virtual_host in hosts}
         if has_changed or self.hosts.keys() != before:
             self.revision += 1
-            for each in (self, *self.clients):
-                each.set_topics(self.topics, self.topic_name)
+            for principal in (self, *self.clients):
+                principal.set_topics(self.topics, self.topic_name)
 
     def filters_of(self, name: str, client_id: str) -> dict[str, TopicFilters]:
         """Return the MQTT filters for a login or device name, by exchange."""
@@ -183,37 +196,40 @@ class User(TopicAccess):
 
     @property
     def has_mqtt_rules(self) -> bool:
-        """Whether the topics of its clients can depend on their IDs."""
+        """Whether the user has MQTT rules, so that the allowed topics can depend on the client ID."""
         return bool(self._common_rules)
 
     def for_client(self, client_id: str) -> Principal:
-        """See `Principal`."""
+        """Return the principal that applies when the caller connects as the MQTT client with this ID."""
         return MqttClient(self, "", client_id) if self._common_rules else self
 
     @property
     def default_host(self) -> str:
-        """See `Principal`. It is the first one of the permissions, unless those include `/`."""
+        """The virtual host to use when the client does not specify one.
+
+        It is `/` if the user has access to it. Otherwise it is the first host in the user's permissions.
+        """
         return DEFAULT_HOST if DEFAULT_HOST in self.hosts else next(iter(self.hosts), DEFAULT_HOST)
 
     def check_device(self, device: str) -> None:
-        """Raise `UnauthenticatedError` if a device of its fleet is revoked."""
+        """Raise `UnauthenticatedError` if this device of the user has been revoked."""
         if device in self.login.fleet.revoked:
             problem = f"the device {device!r} is in spec.devices.revoked of the user {self.name!r}"
             raise UnauthenticatedError(problem, reason="DEVICE_REVOKED")
 
     def has_device(self, device: str) -> bool:
-        """Return whether a device still belongs to its fleet."""
+        """Return whether a device is still one of this user's devices."""
         fleet = self.login.fleet
         return device not in fleet.revoked and (bool(self.authorities) or device in fleet.passwords)
 
     def revoke(self) -> None:
-        """Deny everything from now on, also to operations that have already started."""
+        """Deny access to every virtual host from now on, also to operations that have already started."""
         self.revoked = True
         self.hosts = {}
         self._store_wide_tags = set()
 
     def may(self, permission: Permission, resource: str) -> bool:
-        """See `Principal`."""
+        """Return whether the caller has a permission on the queue or exchange with this qualified name."""
         host, name = split(resource)
         granted = self.hosts.get(host)
         if resource in self._filters and permission is not Permission.CONFIGURE:
@@ -221,24 +237,31 @@ class User(TopicAccess):
         return granted is not None and matches(getattr(granted, permission), name)
 
     def only_watches(self, host: str) -> bool:
-        """Return whether it monitors a virtual host without any permission in it, and so needs no reserve."""
+        """Return whether the user may list a virtual host's objects, but has no configure, write or read permission.
+
+        Such a user needs no capacity to be reserved for that host.
+        """
         granted = self.hosts[host]
         return self.may_list(host) and {granted.configure, granted.write, granted.read} <= {"", "^$"}
 
     def may_enter(self, host: str) -> bool:
-        """See `Principal`."""
+        """Return whether the caller has access to a virtual host."""
         return host in self.hosts
 
     def may_manage(self, tag: UserTag) -> bool:
-        """See `Principal`. Without `rabbitmqTags`, every route shows what the permissions and tags allow."""
+        """Return whether the user may call the management API routes for which RabbitMQ requires this tag.
+
+        A user whose spec does not set `rabbitmqTags` may call every route. Its permissions and tags still limit what
+        the responses show.
+        """
         return tag in self._tags or not self.spec.rabbitmq_tags
 
     def may_list(self, host: str) -> bool:
-        """See `Principal`."""
+        """Return whether the caller may list all queues, exchanges, consumers and policies of a virtual host."""
         return self._has_tag(UserTag.MANAGEMENT, host) or self.administers_store
 
     def may_monitor(self, host: str) -> bool:
-        """See `Principal`."""
+        """Return whether the caller may see the totals and all connections of a virtual host."""
         return self._has_tag(UserTag.MONITORING, host)
 
     def _has_tag(self, tag: UserTag, host: str) -> bool:
@@ -246,20 +269,20 @@ class User(TopicAccess):
 
     @property
     def administers_store(self) -> bool:
-        """See `Principal`."""
+        """Whether the caller administers all virtual hosts and users."""
         return UserTag.ADMINISTRATOR in self._store_wide_tags
 
     @property
     def may_impersonate(self) -> bool:
-        """See `Principal`."""
+        """Whether the caller may publish messages that name another user as their sender."""
         return UserTag.IMPERSONATOR in self.spec.tags
 
     def may_administer(self, host: str) -> bool:
-        """See `Principal`."""
+        """Return whether the caller may close the connections of other users in a virtual host."""
         return self._has_tag(UserTag.ADMINISTRATOR, host)
 
     def has_full_access(self, host: str) -> bool:
-        """See `Principal`."""
+        """Return whether the caller administers a virtual host, and may read and write all of its messages."""
         granted = self.hosts.get(host)
         if granted is None or granted.topics or granted.mqtt or not self.may_administer(host):
             return False
@@ -267,7 +290,10 @@ class User(TopicAccess):
 
 
 class MqttClient(TopicAccess):
-    """One client of a user, possibly a device of its fleet. It has the user's permissions, with its own names."""
+    """The permissions of one MQTT client or device that logs in as a user.
+
+    They are the user's permissions, with placeholders such as `{device}` filled in for this client.
+    """
 
     def __init__(self, user: User, device: str, client_id: str = "") -> None:
         super().__init__(user.topics)
@@ -284,17 +310,17 @@ class MqttClient(TopicAccess):
 
     @property
     def default_host(self) -> str:
-        """See `Principal`."""
+        """The virtual host of a client that names none."""
         return self._user.default_host
 
     def may_enter(self, host: str) -> bool:
-        """See `Principal`."""
+        """Return whether the caller has access to a virtual host."""
         return self._user.may_enter(host)
 
     def may(self, permission: Permission, resource: str) -> bool:
-        """See `Principal`."""
+        """Return whether the caller has a permission on the queue or exchange with this qualified name."""
         return (not self.device or self._user.has_device(self.device)) and self._user.may(permission, resource)
 
     def for_client(self, client_id: str) -> Principal:
-        """See `Principal`."""
+        """Return the principal that applies when the caller connects as the MQTT client with this ID."""
         return MqttClient(self._user, self.device, client_id) if self._user.has_mqtt_rules else self

@@ -1,4 +1,4 @@
-"""An AMQP channel: passes frames to its parts, and implements the classes `basic`, `confirm` and `tx`."""
+"""An AMQP channel: dispatches its frames, and implements the classes `basic`, `confirm` and `tx`."""
 
 import asyncio
 import secrets
@@ -27,12 +27,12 @@ from forebay.util.reply_queues import DIRECT_REPLY_TO
 PUBLISH, _ACK = LONG.pack(Method.BASIC_PUBLISH), LONG.pack(Method.BASIC_ACK)
 _ACK_FIELDS = Struct(">4xQB")
 LARGE_BYTES = 256 << 10
-"""Messages from this size on wait for their turn in the memory budget before they are read."""
+"""Body size in bytes from which a message must be admitted by the memory budget before it is read."""
 TRANSACTION_OVERHEAD = 1000
 """Estimated memory of each message in a transaction, besides its bytes."""
 
 Pending = Coroutine[Any, Any, None] | None
-"""Work that must finish before the connection's next frame is handled."""
+"""The result of handling a frame: a coroutine to await before the connection's next frame, or None."""
 
 
 @dataclass(slots=True)
@@ -45,7 +45,11 @@ class Transaction:
 
 
 class Channel:
-    """One open channel. Methods raise `AmqpError` or `ServiceError`, and `fail` reports an error at any other time."""
+    """One open AMQP channel.
+
+    Its methods raise `AmqpError` or `ServiceError`. An error that occurs outside a method call is passed to the `fail`
+    callback.
+    """
 
     def __init__(
         self, link: Link, broker: Broker, routes: Routes, number: int, fail: Callable[[AmqpError], None]
@@ -64,11 +68,11 @@ class Channel:
 
     @property
     def buffered_bytes(self) -> int:
-        """The size of the incomplete message and of the transaction."""
+        """Bytes buffered for the partly received message and for the uncommitted transaction."""
         return self.publishing.received + (self.transaction.size_bytes if self.transaction else 0)
 
     def close(self) -> None:
-        """Stop the consumers, and drop what is uncommitted."""
+        """Stop the channel's consumers, and discard its uncommitted transaction, if any."""
         self.consuming.stop()
         self.flush()
         self.closed = True
@@ -78,7 +82,7 @@ class Channel:
         self._broker.intake.end_read(self, 0)
 
     async def finish(self) -> None:
-        """Close, once the messages so far have their outcomes."""
+        """Close the channel once all messages published so far have been stored or refused."""
         self.consuming.stop()
         self.flush()
         self.consuming.close()
@@ -86,14 +90,17 @@ class Channel:
         self.close()
 
     def flush(self) -> None:
-        """Apply the gathered acknowledgements."""
+        """Apply the acknowledgements that have been batched since the last flush."""
         if self._acknowledged:
             deliveries = self._acknowledged
             self._acknowledged = []
             self._settle(deliveries, pb.DISPOSITION_ACK)
 
     def frame(self, kind: int, payload: bytes) -> Pending:
-        """Handle a frame. Publishes and acknowledgements take a short path."""
+        """Handle one frame that the client sent on this channel.
+
+        Publishes and acknowledgements bypass the general method decoder, for speed.
+        """
         if kind != self.publishing.expected:
             problem = f"expected a frame of type {self.publishing.expected}, but got one of type {kind}"
             raise AmqpError(Code.UNEXPECTED_FRAME, problem)
@@ -215,7 +222,7 @@ class Channel:
         return None if no_wait else (Method.BASIC_CANCEL_OK, tag)
 
     def _basic_cancel_ok(self, tag: str) -> None:
-        """Accept the answer to a cancel notification, which some clients send."""
+        """Ignore `basic.cancel-ok`. Some clients send it after the server has cancelled their consumer."""
 
     def _set_reply_queue(self, tag: str | None, name: str) -> None:
         self._reply_tag = tag
@@ -265,7 +272,7 @@ class Channel:
         return (Method.TX_SELECT_OK,)
 
     async def _tx_commit(self) -> Reply:
-        """Store the messages and the acknowledgements in one move. Other settlements follow it."""
+        """Commit the transaction's messages and acknowledgements together, then apply its rejections and requeues."""
         transaction = self._end_transaction()
         for subscription in _subscriptions(transaction.settlements):
             subscription.check()
@@ -276,7 +283,7 @@ class Channel:
                 self.publishing.publish(envelope, [body])
             self._broker.publisher.flush()
             if move.atomic:
-                acknowledged = (each for deliveries, how in later if how == pb.DISPOSITION_ACK for each in deliveries)
+                acknowledged = (item for deliveries, how in later if how == pb.DISPOSITION_ACK for item in deliveries)
                 self.consuming.settle(acknowledged, pb.DISPOSITION_ACK)
                 later = [(deliveries, how) for deliveries, how in later if how != pb.DISPOSITION_ACK]
         await self.publishing.drain()
@@ -288,13 +295,13 @@ class Channel:
         for settlement in later:
             self.consuming.settle(*settlement)
         for queue in {
-            each.queue for each in _subscriptions(later if move.stores_removals else transaction.settlements)
+            source.queue for source in _subscriptions(later if move.stores_removals else transaction.settlements)
         }:
             await queue.flush_settlements()
         return (Method.TX_COMMIT_OK,)
 
     def _tx_rollback(self) -> Reply:
-        self.consuming.restore(each for deliveries, _ in self._end_transaction().settlements for each in deliveries)
+        self.consuming.restore(item for deliveries, _ in self._end_transaction().settlements for item in deliveries)
         return (Method.TX_ROLLBACK_OK,)
 
     def _end_transaction(self) -> Transaction:

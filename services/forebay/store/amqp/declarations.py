@@ -13,11 +13,17 @@ from forebay.util.reply_queues import DIRECT_REPLY_TO
 
 Table = dict[str, Any]
 Reply = tuple[Any, ...] | None
-"""A method and its fields; None if the client wants no reply."""
+"""The reply to an AMQP method: the reply method, followed by its field values.
+
+It is None if the client has asked for no reply.
+"""
 
 
 class Declarations:
-    """Each handler is named after its method, and takes its fields in order."""
+    """Handles one channel's `exchange.*` and `queue.*` methods.
+
+    Each handler is named after its method, and takes the method's fields in order.
+    """
 
     __slots__ = ("_broker", "_last_queue", "_link", "_session")
 
@@ -28,7 +34,10 @@ class Declarations:
         self._last_queue = ""
 
     def queue_name(self, name: str) -> str:
-        """Return the broker's name of a queue. An empty name means the channel's last declared one."""
+        """Return a queue's name qualified with the virtual host.
+
+        An empty name means the queue that the channel declared last.
+        """
         if not (name or self._last_queue):
             raise AmqpError(Code.NOT_FOUND, "the queue name is empty, and this channel has declared no queue")
         return self._link.qualify(name or self._last_queue)
@@ -110,7 +119,7 @@ class Declarations:
         return (Method.QUEUE_UNBIND_OK,)
 
     async def queue_purge(self, name: str, no_wait: bool) -> Reply:
-        """Delete the ready messages of a queue."""
+        """Delete a queue's messages that no consumer holds."""
         queue = self._session.queue(self.queue_name(name))
         await queue.catch_up()
         removed = await self._session.purge(queue)

@@ -33,17 +33,23 @@ SERVER_PROPERTIES = {
 
 @cache
 def start_frame(has_certificate: bool) -> bytes:
-    """Return `connection.start`, which is too large to encode for each connection."""
+    """Return the encoded `connection.start` frame, with EXTERNAL login if the client has a certificate.
+
+    The frame is too large to encode again for each connection.
+    """
     mechanisms = b"PLAIN AMQPLAIN EXTERNAL" if has_certificate else b"PLAIN AMQPLAIN"
     return method_frame(0, Method.CONNECTION_START, 0, 9, SERVER_PROPERTIES, mechanisms, b"en_US")
 
 
 class Handshake:
-    """Handles the methods up to `connection.open`, and records what they have negotiated."""
+    """Runs the opening handshake of an AMQP connection, up to `connection.open`.
+
+    It also keeps the negotiated settings, such as the heartbeat interval.
+    """
 
     def __init__(self, link: Link, broker: Broker) -> None:
         self.expected: Method | None = Method.CONNECTION_START_OK
-        """None once the connection is open."""
+        """The method that the client must send next, or None once the connection is open."""
         self.channel_max = self.heartbeat = 0
         self.name = self.client = self.platform = ""
         self._link = link
@@ -54,7 +60,7 @@ class Handshake:
         self._link.reply(start_frame(self._link.client.has_certificate))
 
     async def handle(self, method: Method, values: list[Any]) -> None:
-        """Take the next step. Raises `AmqpError`."""
+        """Handle the client's next handshake method. Raises `AmqpError`."""
         if method is not self.expected:
             raise AmqpError(Code.COMMAND_INVALID, f"{method.label} is not expected on channel 0 now")
         if method is Method.CONNECTION_START_OK:

@@ -17,11 +17,14 @@ if TYPE_CHECKING:
     from forebay.store.broker.session import Session
 
 MAX_UNREAD_REPLY_BYTES = 1 << 20
-"""Replies that a client may leave unread before its requests are no longer read."""
+"""Bytes of replies that a client may leave unread before the Store stops reading its requests."""
 
 
 class Link:
-    """Output is gathered, and written once per read or iteration of the event loop."""
+    """The state that a connection's channels share.
+
+    Output is buffered, and written once per read or iteration of the event loop.
+    """
 
     def __init__(self, transport: asyncio.Transport, client: Client, payloads: Payloads, loop_pass: LoopPass) -> None:
         self.transport = transport
@@ -33,7 +36,7 @@ class Link:
         self.capabilities: frozenset[str] = frozenset()
         self.has_written = False
         self.unread_replies = 0
-        """Bytes other than deliveries since the transport's buffer became full."""
+        """Bytes of replies, excluding deliveries, that have been queued since the transport's buffer became full."""
         self.published = self.delivered = 0
         self._loop_pass = loop_pass
         self._gathered: list[bytes] = []
@@ -41,21 +44,24 @@ class Link:
         self._held: list[bytes] | None = None
 
     def qualify(self, name: str) -> str:
-        """Return the broker's name of a queue or exchange."""
+        """Return a queue or exchange name qualified with the connection's virtual host."""
         return qualify(self.virtual_host, name)
 
     def send(self, channel: int, method: Method, *values: Any) -> None:
-        """Send a method."""
+        """Encode an AMQP method with these field values, and queue it for sending on a channel."""
         self.reply(method_frame(channel, method, *values))
 
     def reply(self, data: bytes) -> None:
-        """Send frames that no prefetch limits."""
+        """Send frames that are not message deliveries, such as the reply to a method.
+
+        If the client is not reading its socket, add their size to `unread_replies`.
+        """
         self.gather(data)
         if not self.output.ready:
             self.unread_replies += len(data)
 
     def gather(self, data: bytes) -> None:
-        """Send frames at the end of this pass, or now if there are enough to show that the client is slow."""
+        """Buffer frames until the end of this event loop iteration, or until `CHUNK_BYTES` have accumulated."""
         if not self._gathered:
             self._loop_pass.add(OUTPUT, self.flush)
         self._gathered.append(data)
@@ -64,12 +70,18 @@ class Link:
             self.flush()
 
     def notify(self, frame: bytes) -> None:
-        """Send a notification, after the reply to the method that may have caused it."""
+        """Send a frame that the server originates, such as the cancellation of a consumer.
+
+        If a client's method is being handled, the frame waits until that method's reply has been sent.
+        """
         (self.reply if self._held is None else self._held.append)(frame)
 
     @contextmanager
     def answering(self) -> Iterator[None]:
-        """Enclose a method and its reply; see `notify`."""
+        """Delay the frames passed to `notify` until the `with` block ends.
+
+        The block handles a client's method, so the client receives that method's reply first.
+        """
         self._held = held = list[bytes]()
         try:
             yield
@@ -79,17 +91,17 @@ class Link:
                 self.reply(frame)
 
     def write(self, parts: list[bytes]) -> None:
-        """Send frames now."""
+        """Write these frames to the connection now, after any that are already buffered."""
         self._gathered += parts
         self.flush()
 
     def write_body(self, channel: int, body: bytes) -> None:
-        """Send the frames of a large body, as the client reads them."""
+        """Send a large message body as AMQP body frames, only as fast as the client reads them."""
         self.flush()
         self.output.write_payload(body, self.frame_max - OVERHEAD, partial(body_frame, channel))
 
     def flush(self) -> None:
-        """Write the gathered output."""
+        """Write the buffered frames to the connection."""
         if self._gathered:
             data = b"".join(self._gathered)
             self._gathered = []

@@ -31,20 +31,26 @@ _CONFIRM = Struct(">BHIIQ?c")
 
 @dataclass(slots=True)
 class Envelope:
-    """Everything about a message but its body."""
+    """The route, properties and flags of a published AMQP message: everything except its body."""
 
     route: Route
     serialized: bytes
     attributes: pb.Message
-    """See `SharedPublisher.publish`."""
+    """A partial message with the fields that queues need when the message is published.
+
+    It saves them from parsing the serialized message. See `SharedPublisher.publish`.
+    """
     copies: Sequence[str] = ()
-    """Further routing keys."""
+    """Additional routing keys, from the `CC` and `BCC` headers."""
     delayed: bool = False
     retained: bool = False
 
 
 class Publishing:
-    """A `Sender`. Methods raise `AmqpError` or `ServiceError`."""
+    """Receives the messages that a client publishes on one AMQP channel, and passes them to the queues.
+
+    It implements `Sender`. Methods raise `AmqpError` or `ServiceError`.
+    """
 
     independent = True
 
@@ -53,9 +59,9 @@ class Publishing:
         """The type of the channel's next frame."""
         self.confirming = False
         self.reply_queue = ""
-        """The name that stands for `DIRECT_REPLY_TO`, while the channel consumes from that."""
+        """Name of the private queue behind `DIRECT_REPLY_TO`; empty unless the channel consumes from it."""
         self.size = self.received = 0
-        """Bytes of the body that is arriving."""
+        """Total size of the body that is arriving, and the number of its bytes received so far."""
         self._envelope: Envelope | None = None
         self._link = link
         self._channel = channel
@@ -64,10 +70,13 @@ class Publishing:
         self._method = b""
         self._parts = bytearray()
         self._confirmed = 0
-        """The last delivery tag that was confirmed. Messages from before `confirm.select` make it negative."""
+        """The last delivery tag that was confirmed.
+
+        It is negative while messages published before `confirm.select` are outstanding.
+        """
         self._unconfirmed = 0
         self.refusal: str | None = None
-        """The reason for the latest refusal."""
+        """The reason why a message was most recently refused, or None."""
         self._drained: asyncio.Event | None = None
 
     @property
@@ -76,9 +85,10 @@ class Publishing:
         return self._unconfirmed if self.confirming else 0
 
     def publish_complete(self, data: bytes, at: int, method_end: int) -> int:
-        """Publish the message whose method frame starts at an offset, if its header and one body frame follow.
+        """Fast path: publish a message whose method, header and single body frame are all in `data`.
 
-        Returns the offset after it, or 0 if its frames must be handled one by one.
+        The method frame starts at the offset `at`. Returns the offset after the consumed frames, or 0 if they must be
+        handled one by one.
         """
         properties_at = method_end + HEADER_START.size
         if properties_at > len(data) or self.expected != frames.METHOD:
@@ -110,7 +120,7 @@ class Publishing:
         return end + 1
 
     def must_wait(self, envelope: Envelope) -> bool:
-        """Return whether a message needs an internal queue that is not open yet."""
+        """Return whether a message must wait until the internal queue for retained or delayed messages is open."""
         if envelope.retained:
             return not self._broker.mqtt.is_open
         return envelope.delayed and not self._link.session.can_delay
@@ -189,7 +199,7 @@ class Publishing:
         return Envelope(route, message.SerializeToString(), message, copies, message.delay_ms > 0, message.retain)
 
     def publish(self, envelope: Envelope, bodies: Sequence[bytes]) -> None:
-        """Route messages, and pass them on for the next commit."""
+        """Route messages that share one envelope (route and properties), and submit them for the next commit."""
         broker = self._broker
         route = envelope.route
         targets = route.targets
@@ -216,7 +226,7 @@ class Publishing:
         if not unrouted.is_due(exchange.name):
             return
         key = pb.Message.FromString(envelope.serialized).address
-        if not key.startswith(DIRECT_REPLY_TO):  # Its caller has gone.
+        if not key.startswith(DIRECT_REPLY_TO):  # An unroutable direct reply only means that the RPC client has left.
             remedy = "declare or bind a queue, or publish with mandatory to get them back"
             unrouted.warn(exchange.name, exchange=exchange.name, routing_key=key, remedy=remedy)
 
@@ -228,13 +238,16 @@ class Publishing:
         link.reply(b"".join(frames.content_frames(self._channel, message.amqp_properties, body, link.frame_max)))
 
     def start_confirms(self) -> None:
-        """Confirm the messages that follow."""
+        """Turn on publisher confirms for the messages that follow."""
         if not self.confirming:
             self.confirming = True
             self._confirmed = -self._unconfirmed
 
     def confirm(self, count: int, refusal: str | None) -> None:
-        """See `Sender`."""
+        """Report the outcome of the next `count` published messages to the client, if it uses confirms.
+
+        `refusal` is None if every target queue has stored them, or else the reason why not.
+        """
         self._unconfirmed -= count
         self._confirmed += count
         if refusal is not None:
@@ -248,7 +261,7 @@ class Publishing:
             self._drained.set()
 
     async def drain(self) -> None:
-        """Wait for the outcomes of all messages so far, or until `close`."""
+        """Wait until every message published so far has been stored or refused, or until the channel closes."""
         if self._unconfirmed:
             self._drained = asyncio.Event()
             await self._drained.wait()

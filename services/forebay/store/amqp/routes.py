@@ -1,4 +1,7 @@
-"""Decodes, authorizes and routes `basic.publish`, once for all messages that repeat its bytes."""
+"""Decodes `basic.publish` frames, checks the client's permissions, and finds the destination queues.
+
+The result is cached, so later messages with an identical frame skip this work.
+"""
 
 from dataclasses import dataclass
 
@@ -11,28 +14,29 @@ from forebay.store.queueing.publishing.topology import ExchangeSpec, Topology
 from forebay.util.qualified_names import qualify
 
 MAX_ROUTES = 4096
-"""The cache is cleared when it reaches this size."""
+"""Maximum number of cached routes. The cache is cleared when it is full."""
 _Key = tuple[bytes, Principal, str]
 
 
 @dataclass(slots=True)
 class Route:
-    """A permitted `basic.publish`."""
+    """The decoded and authorized fields of a `basic.publish` method, with the queues that it routes to."""
 
     exchange: ExchangeSpec
     mandatory: bool
     fields: bytes
-    """The serialized `address` and `exchange` of its messages."""
+    """The `address` and `exchange` fields of the published messages, serialized as protobuf."""
     targets: tuple[str, ...] | None
-    """Their queues; None if those depend on the headers."""
+    """The names of the destination queues, or None if they depend on the message's headers."""
     version: int
-    """Of the topology for which `targets` holds."""
+    """The version of the exchanges and bindings from which `targets` was computed."""
 
 
 class Routes:
-    """Shared by all connections, so that idle ones hold nothing.
+    """A cache of decoded `basic.publish` frames, with their destination queues and permission checks.
 
-    Permissions can be cached, because a user that loses one also loses its connections, and is another principal.
+    All connections share the cache, so idle connections use no memory for it. A cached permission cannot become stale:
+    a user that loses a permission is disconnected, and gets different cache entries when it logs in again.
     """
 
     def __init__(self, topology: Topology) -> None:
@@ -41,7 +45,10 @@ class Routes:
         self._known: dict[_Key, Route] = {}
 
     def find(self, method: bytes, session: Session, virtual_host: str) -> Route:
-        """Return the route for the payload of a method frame. Raises `AmqpError` or `ServiceError`."""
+        """Return the exchange, routing key and destination queues of a `basic.publish` frame's payload.
+
+        Raises `AmqpError` or `ServiceError`.
+        """
         if self._version != self._topology.version or len(self._known) >= MAX_ROUTES:
             self._version = self._topology.version
             self._known = {}

@@ -1,17 +1,26 @@
-"""Recognizes a prefetch that a client sets for the consumers that it already has."""
+"""Detects when a client wants a `basic.qos` prefetch limit to apply to its existing consumers.
+
+Normally the limit is meant for the next consumer that the client starts.
+"""
 
 import asyncio
 from collections.abc import Callable
 
 WAIT_SECONDS = 5.0
-"""A client that sets the prefetch of its next consumer starts that one much sooner."""
+"""Seconds after `basic.qos` with no new consumer until the prefetch is applied to the existing consumers.
+
+A client that sets the prefetch for its next consumer starts that one much sooner.
+"""
 
 
 class UnusedPrefetch:
-    """Calls `apply` when no new consumer has followed a prefetch, and from then on for each further one at once.
+    """Applies a `basic.qos` prefetch limit to existing consumers if no new one starts soon after it.
 
-    Celery raises the prefetch of its running consumers for each scheduled task that it holds. With quorum queues it
-    does so without `global`, so ignoring it, as RabbitMQ does, would block the worker.
+    After that, later limits on the channel are applied to the existing consumers at once, until a new consumer starts.
+
+    This is needed for Celery, which raises the prefetch limit whenever a running worker receives a task that is
+    scheduled for later. With quorum queues, Celery does not set the `global` flag. RabbitMQ then applies the limit only
+    to new consumers, which would block the worker.
     """
 
     __slots__ = ("_applies_at_once", "_timer")
@@ -21,14 +30,17 @@ class UnusedPrefetch:
         self._timer: asyncio.TimerHandle | None = None
 
     def note(self, apply: Callable[[], None]) -> None:
-        """Note that a channel with consumers has got a new prefetch."""
+        """Schedule `apply`, which gives a new prefetch limit to the channel's existing consumers.
+
+        It runs after `WAIT_SECONDS` unless `reset` cancels it, or at once if an earlier wait has already run out.
+        """
         if self._applies_at_once:
             apply()
         elif self._timer is None:
             self._timer = asyncio.get_running_loop().call_later(WAIT_SECONDS, self._end_wait, apply)
 
     def reset(self) -> None:
-        """Note that a new consumer has taken the prefetch, or that the channel has closed."""
+        """Cancel the pending prefetch change, because a new consumer has started with it or the channel has closed."""
         if self._timer:
             self._timer.cancel()
         self._timer = None

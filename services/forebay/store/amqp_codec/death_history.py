@@ -10,11 +10,14 @@ HISTORY_HEADERS = (
     DEATH_HEADER,
     *(f"x-{which}-death-{key}" for which in ("first", "last") for key in ("exchange", "queue", "reason")),
 )
-"""A delivery generates them from `Message.deaths`."""
+"""Names of the dead-letter history headers, which are generated from `Message.deaths` on delivery."""
 
 
 def read_deaths(headers: dict[str, Any], virtual_host: str) -> list[pb.Death]:
-    """Return the history, most recent first. It is empty unless the header has the form that RabbitMQ gives it."""
+    """Parse RabbitMQ's `x-death` header into a message's dead-letter history, most recent first.
+
+    The result is empty if the header is missing or malformed.
+    """
     first = headers.get("x-first-death-queue"), headers.get("x-first-death-reason")
     try:
         return [_death(entry, first, virtual_host) for entry in headers.get(DEATH_HEADER, ())]

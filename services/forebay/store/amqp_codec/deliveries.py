@@ -23,16 +23,20 @@ from forebay.store.amqp_codec.frames import (
 from forebay.store.amqp_codec.properties import SENDER_PREFIX, exchange_of, for_delivery
 
 _TAG = Struct(">Q?")
-"""The delivery tag, and whether it is a redelivery."""
+"""Binary layout of two fields of a delivery: the delivery tag and the redelivered flag."""
 
 
 class DeliveryEncoder:
-    """Encodes for one consumer."""
+    """Encodes the delivery frames for one consumer."""
 
     __slots__ = ("_after_tag", "_before_tag", "_channel", "_frame_max", "_method", "_origin", "_suffix")
 
     def __init__(self, channel: int, frame_max: int, consumer_tag: str, remaining: int = 0) -> None:
-        """Without a consumer tag it answers `basic.get`, which also reports the `remaining` messages."""
+        """Precompute the fixed parts of the `basic.deliver` frames for one consumer.
+
+        If `consumer_tag` is empty, `basic.get-ok` is encoded instead. That frame reports `remaining` as the number of
+        messages left in the queue.
+        """
         self._channel = channel
         self._frame_max = frame_max
         if consumer_tag:
@@ -48,9 +52,11 @@ class DeliveryEncoder:
     def encode(
         self, contents: Sequence[bytes], earlier: Sequence[int], tag: int, large_bytes: int, *, counted: bool
     ) -> list[tuple[bytes, bytes]]:
-        """Return frames in pieces, each with the body above `large_bytes` that must follow it, if any.
+        """Encode deliveries, and return them as (frames, large body) pairs.
 
-        `earlier` has each message's number of earlier deliveries, or -1 if unknown. If `counted`, it becomes a header.
+        A body above `large_bytes` is returned separately, and must be sent after the frames; otherwise that item is
+        b"". `earlier` has each message's number of earlier deliveries, or -1 if unknown. If `counted`, that number
+        becomes a header.
         """
         channel = self._channel
         max_body_bytes = large_bytes if large_bytes + OVERHEAD < self._frame_max else self._frame_max - OVERHEAD

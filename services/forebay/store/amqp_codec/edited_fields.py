@@ -1,4 +1,7 @@
-"""Makes the fields of a message that was published over gRPC agree with its `amqp_properties`. No I/O."""
+"""Reconciles the protobuf fields of a message published over gRPC with its encoded `amqp_properties`.
+
+They differ if, for example, a client edits a header of a delivered message and publishes it again. No I/O.
+"""
 
 import re
 from collections.abc import Mapping
@@ -18,9 +21,10 @@ _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,17}")
 
 
 def apply_edits(message: pb.Message) -> bool:
-    """Change the properties that differ from their fields, and return whether the message changed. Raises `AmqpError`.
+    """Update a message's `amqp_properties` where they differ from its protobuf fields.
 
-    In a delivered message, an empty field has been cleared. In one that was built, it has only been left out.
+    Returns whether the message changed. Raises `AmqpError`. If the client received the message as a delivery, an empty
+    field clears the property. If the client built the message, an empty field counts as omitted.
     """
     original = pb.Message.FromString(translate(message.amqp_properties)[0])
     was_delivered = message.taken_ms > 0
@@ -54,7 +58,10 @@ def _visible_headers(message: pb.Message) -> dict[str, str]:
 
 
 def _complete(message: pb.Message, original: pb.Message) -> bool:
-    """Fill in the texts and headers that were left out, and return whether there were any."""
+    """Fill in the empty text fields of `message` from `original`, and also its headers if it has none.
+
+    Return whether anything was copied.
+    """
     missing = [name for name in _TEXTS if getattr(original, name) and not getattr(message, name)]
     for name in missing:
         setattr(message, name, getattr(original, name))
@@ -70,7 +77,7 @@ def _edit_headers(properties: Properties, before: Mapping[str, str], after: Mapp
 
 
 def _like(previous: object, text: str) -> object:
-    """Return the value of an edited header. A counter or a flag keeps its type."""
+    """Convert the text of an edited header to the type of its previous value, if that was an integer or a boolean."""
     if isinstance(previous, bool):
         return {"true": True, "false": False}.get(text, text)
     return int(text) if isinstance(previous, int) and _INTEGER.fullmatch(text) else text

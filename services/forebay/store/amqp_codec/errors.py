@@ -1,4 +1,4 @@
-"""AMQP's reply codes, and the translation of the broker's errors to them and to the words that frameworks look for."""
+"""AMQP reply codes, and the translation of broker errors to those codes and to the texts that frameworks match."""
 
 from enum import IntEnum
 
@@ -27,13 +27,16 @@ class Code(IntEnum):
 
 
 class AmqpError(Exception):
-    """Closes a channel if its code is from 400 to 499, and otherwise the connection."""
+    """An error with an AMQP reply code.
+
+    It closes the channel if the code is 400 to 499 and the channel is not 0. Otherwise it closes the connection.
+    """
 
     def __init__(self, code: Code, problem: str, reason: str = "") -> None:
         super().__init__(f"{code.name} - {problem}")
         self.code = code
         self.reason = reason or code.name
-        """The label of the refusal in metrics."""
+        """The name of this error's cause, which is used as a metric label."""
 
     @classmethod
     def of(cls, error: ServiceError) -> "AmqpError":
@@ -51,12 +54,15 @@ class AmqpError(Exception):
 
     @classmethod
     def in_exclusive_use(cls, queue: str, error: ServiceError) -> "AmqpError":
-        """Translate a conflict over exclusive access. Standby consumers recognize it, and try again later."""
+        """Return the AMQP error for a queue that another consumer uses exclusively.
+
+        Standby consumers recognize its text, and try again later.
+        """
         return cls(Code.ACCESS_REFUSED, f"{describe('queue', queue)} in exclusive use: {error.message}")
 
     @classmethod
     def acknowledgement_timeout(cls, channel: int, timeout_ms: int, error: ServiceError) -> "AmqpError":
-        """Translate `ACK_TIMEOUT`. NServiceBus compares all of RabbitMQ's text before the Store's own."""
+        """Translate `ACK_TIMEOUT`. The text begins with RabbitMQ's exact wording, which NServiceBus looks for."""
         expected = (
             f"delivery acknowledgement on channel {channel} timed out. Timeout value used: {timeout_ms} ms. "
             "This timeout value can be configured, see consumers doc guide to learn more"

@@ -13,7 +13,7 @@ MAX_DEPTH = 64
 BYTE, SHORT, LONG, LONG_LONG = (Struct(f">{kind}") for kind in "BHIQ")
 _NUMBERS = {ord(kind): Struct(f">{form}") for kind, form in zip("tbBsuIilLfdT", "?bBhHiIqqfdQ", strict=True)}
 VALUE_SIZES = {kind: form.size for kind, form in _NUMBERS.items()} | {ord("V"): 0, ord("D"): 5}
-"""By type. The values of the other types start with their length."""
+"""Size in bytes of each fixed-size value, by type code. The values of the other types start with their length."""
 _COMPACT_JSON = json.JSONEncoder(separators=(",", ":"))
 
 
@@ -39,7 +39,7 @@ class Reader:
         return self.data[start:end]
 
     def finish(self) -> None:
-        """Check that nothing is left."""
+        """Raise `AmqpError` if any bytes remain after the last field that was read."""
         if self.at != len(self.data):
             raise AmqpError(Code.FRAME_ERROR, f"{len(self.data) - self.at} bytes follow the last field")
 
@@ -48,7 +48,7 @@ class Reader:
         return form.unpack(self.take(form.size))[0]
 
     def short_bytes(self) -> bytes:
-        """Read a short string."""
+        """Read an AMQP short string (a length byte, followed by the data) without decoding it."""
         return self.take(self.take(1)[0])
 
     def long_bytes(self) -> bytes:
@@ -72,7 +72,10 @@ class Reader:
         return table
 
     def entries(self) -> Iterator[tuple[bytes, bytes]]:
-        """Read a table, and yield each name with the bytes of its whole entry."""
+        """Read an AMQP field table, and yield each field's name and raw bytes.
+
+        The bytes include the encoded name, type and value.
+        """
         inner = self._nested(0)
         while (start := inner.at) < len(inner.data):
             name = inner.short_bytes()
@@ -85,7 +88,10 @@ class Reader:
         return Reader(self.long_bytes())
 
     def value(self, depth: int) -> Any:
-        """Read a value that starts with its type, within `depth` tables and arrays."""
+        """Read one field value, which begins with its type code.
+
+        `depth` is the number of tables and arrays that enclose the value.
+        """
         kind = self.take(1)
         if kind == b"S":
             return self.long_bytes().decode(errors="replace")
@@ -122,7 +128,7 @@ def long_string(data: bytes) -> bytes:
 
 
 def table(values: Mapping[str, Any], encoded: bytes = b"") -> bytes:
-    """Encode a table that starts with entries which are `encoded` already."""
+    """Encode `values` as an AMQP field table. `encoded` has already encoded entries to put before them."""
     return long_string(encoded + b"".join(short_string(name) + _encode(value) for name, value in values.items()))
 
 
@@ -138,7 +144,7 @@ def _encode(value: Any) -> bytes:
 
 
 def as_json(arguments: Mapping[str, Any]) -> str:
-    """Return the arguments of a declaration in the broker's form."""
+    """Serialize the arguments of a queue, exchange or binding as JSON, or return "" if there are none."""
     return json.dumps(arguments) if arguments else ""
 
 

@@ -22,25 +22,36 @@ OVERHEAD = FRAME.size + len(END)
 HEARTBEAT_FRAME = FRAME.pack(HEARTBEAT, 0, 0) + END
 BASIC = 60
 CONTENT = Struct(">HHQ")
-"""The start of a content header: class, weight and size of the body."""
+"""Binary layout of the start of an AMQP content header: class ID, the unused weight field, and body size."""
 _CONTENT_FRAME = Struct(">BHIHHQ")
 HEADER_START = Struct(">cBHIH2xQ")
-"""From the `END` of a method to the properties: type, channel, size of the payload, class and size of the body."""
+"""Binary layout of the bytes from a method frame's end to the properties in the next header frame.
+
+Its fields are the frame end marker, frame type, channel, payload size, class and body size.
+"""
 BODY_START = Struct(">cBHI")
-"""From the `END` of a content header to the body."""
+"""Binary layout of the bytes between a header frame's payload and the data in the next body frame.
+
+Its fields are the frame end marker, frame type, channel and payload size.
+"""
 
 
 class Method(IntEnum):
-    """A method, whose value is its class and method ID.
+    """An AMQP method, such as `queue.declare`. The enum value combines its class ID and method ID.
 
-    `layout` has a letter for each field: `B`, `H`, `I` and `Q` for numbers as in `struct`, `s` and `S` for short and
-    long strings, and `F` for a table. A digit stands for that many flags in one byte, and `_` for the unused ticket.
+    `layout` describes the method's fields, with one character for each:
+
+    - `B`, `H`, `I` and `Q` are integers, as in `struct`.
+    - `s` is a short string, and `S` is a long string.
+    - `F` is a field table.
+    - A digit is that many Boolean flags, packed into one byte.
+    - `_` is AMQP's obsolete `ticket` field, which is unused.
     """
 
     layout: str
 
     def __new__(cls, class_id: int, method_id: int, layout: str = "") -> "Method":
-        """Create a member."""
+        """Create the enum member for an AMQP method. `layout` describes the types of its fields."""
         member = int.__new__(cls, class_id << 16 | method_id)
         member._value_ = int(member)
         member.layout = layout

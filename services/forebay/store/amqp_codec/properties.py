@@ -1,4 +1,4 @@
-"""Edits the properties of an AMQP message, and builds those of a stored message. No I/O."""
+"""Edits the AMQP properties of a message, and encodes them for delivering a stored message. No I/O."""
 
 from collections.abc import Collection, Sequence
 from typing import Any
@@ -18,12 +18,15 @@ NAMES = (
 FLAGS = {name: 0x8000 >> index for index, name in enumerate(NAMES)}
 SIZES = {"delivery_mode": 1, "priority": 1, "timestamp": 8}
 _TEXTS = ("content_type", "content_encoding", "reply_to", "message_id")
-"""Properties that are text fields of a `Message`, with the same names."""
+"""The AMQP properties that map to text fields of the same name in the protobuf `Message`."""
 SENDER_PREFIX = b"x-forebay-mqtt-"
 _SENDER_HEADERS = {
     SENDER_PREFIX.decode() + name.replace("_", "-"): name for name in ("user", "device", "client_id", "forwarded")
 }
-"""The headers that only the Store sets, with their fields of `MqttOrigin`."""
+"""Maps each AMQP header that identifies a message's MQTT sender to the `MqttOrigin` field with its value.
+
+Only the Store sets these headers.
+"""
 _TRANSIENT = b"\1"
 PERSISTENT = b"\2"
 _NO_HEADERS = fields.table({})
@@ -31,7 +34,7 @@ _REASONS = {number: name.removeprefix("DEATH_REASON_").lower() for name, number 
 
 
 class Properties(dict[str, bytes]):
-    """The properties that a message has, each still encoded."""
+    """The AMQP properties of a message, as a dictionary from property name to its encoded bytes."""
 
     @classmethod
     def decode(cls, data: bytes) -> "Properties":
@@ -65,11 +68,11 @@ class Properties(dict[str, bytes]):
         return found
 
     def encode(self) -> bytes:
-        """Undo `decode`."""
+        """Encode the property flags and properties for a content header."""
         return SHORT.pack(sum(FLAGS[name] for name in self)) + b"".join(self.get(name, b"") for name in NAMES)
 
     def text(self, name: str) -> str | None:
-        """Return a short string."""
+        """Return a short string property as text, or None if it is absent."""
         return self[name][1:].decode(errors="replace") if name in self else None
 
     def headers(self) -> dict[str, Any]:
@@ -77,14 +80,17 @@ class Properties(dict[str, bytes]):
         return Reader(self["headers"]).table() if "headers" in self else {}
 
     def change_headers(self, added: dict[str, Any], removed: Collection[str] = ()) -> None:
-        """Set and remove headers. The others keep their bytes."""
+        """Set the headers in `added`, and delete those named in `removed`.
+
+        All other headers keep their exact encoding.
+        """
         replaced = {name.encode() for name in (*added, *removed)}
         kept = (entry for name, entry in Reader(self.get("headers", _NO_HEADERS)).entries() if name not in replaced)
         self["headers"] = fields.table(added, b"".join(kept))
 
 
 def milliseconds(name: str, value: object) -> int:
-    """Convert a duration that is a number or its text. Raises `AmqpError`."""
+    """Convert an AMQP duration, given as a number or as text, to whole milliseconds. Raises `AmqpError`."""
     text = str(value).removesuffix(".0") if isinstance(value, float) else str(value)
     if not (text.isascii() and text.isdigit() and len(text) < 20 and int(text) <= MAX_DELAY_MS):
         problem = f"invalid {name} {value!r:.40}: use whole milliseconds from 0 to {MAX_DELAY_MS}"
@@ -98,7 +104,10 @@ def exchange_of(source: pb.Message | pb.Death | AmqpOctets) -> str:
 
 
 def for_delivery(message: pb.Message, delivery_count: int, max_bytes: int) -> bytes:
-    """Encode the properties of a message, with its dead-letter history and, unless that is 0, its delivery count."""
+    """Encode the AMQP properties with which a stored message is delivered.
+
+    Headers are added for its dead-letter history, and for its delivery count if that is not 0.
+    """
     found = Properties.of(message)
     added: dict[str, Any] = {"x-delivery-count": delivery_count} if delivery_count else {}
     sender = _sender_headers(message.mqtt) if message.HasField("mqtt") else {}
@@ -133,7 +142,10 @@ def _death_headers(deaths: Sequence[pb.Death]) -> dict[str, Any]:
 
 
 def _death(death: pb.Death) -> dict[str, Any]:
-    """As in RabbitMQ, an entry describes its first occurrence."""
+    """Convert one record of a message's dead-letter history to an entry of the `x-death` header.
+
+    As in RabbitMQ, the entry describes the first time that the message was dead-lettered for this queue and reason.
+    """
     first = death.first if death.HasField("first") else death
     entry = {
         "count": death.count,

@@ -1,6 +1,7 @@
-"""Translates the properties of a content header to the serialized fields of a stored message, in one pass.
+"""Converts AMQP message properties to the serialized protobuf fields of a stored message, in one pass.
 
-It writes protobuf's encoding directly, which for short ASCII text is a tag followed by AMQP's own bytes.
+It writes the protobuf bytes directly. Both formats encode short ASCII text as a length byte and the text, so such a
+value only needs a protobuf tag in front.
 """
 
 import re
@@ -20,7 +21,11 @@ RETAIN_HEADER = "x-forebay-retain"
 ROUTING_HEADERS = frozenset({b"CC", b"BCC", DELAY_HEADER.encode(), RETAIN_HEADER.encode(), COPIES_HEADER.encode()})
 SHORT_NAME_BYTES = 32
 SHORT_VALUE_BYTES = 89
-"""A header within both has lengths of one byte in protobuf, and is cached, because most repeat in the next message."""
+"""Maximum size in bytes of a header's value for the header to count as short.
+
+Its name must also be at most `SHORT_NAME_BYTES` long. Each length in a short header's protobuf encoding fits in one
+byte. That encoding is cached, because most headers repeat in the next message.
+"""
 _TAGS = {
     name: tag(pb.Message.DESCRIPTOR.fields_by_name[name].number, LENGTH_DELIMITED)
     for name in ("content_type", "content_encoding", "correlation_id", "reply_to", "message_id")
@@ -28,27 +33,35 @@ _TAGS = {
 _SHORT_ENTRY = b"%b%%c%b%%b%b%%b" % tuple(
     tag(number, LENGTH_DELIMITED) for number in (pb.Message.HEADERS_FIELD_NUMBER, 1, 2)
 )
-"""Formats an entry of `headers` from its size, and from its name and value with their lengths."""
+"""Template for a serialized entry of `Message.headers`. It takes the entry's size, name and value."""
 _PROPERTIES = pb.Message.AMQP_PROPERTIES_FIELD_NUMBER
 _TEXT = ord("S")
 
 
 def _sized(sizes: Iterable[tuple[int, int]]) -> bytes:
-    """Return a pattern for one of these bytes, followed by the number of bytes that it stands for."""
-    return b"(?:%b)" % b"|".join(rb"\x%02x.{%d}" % each for each in sizes)
+    """Return a regex that matches any of these (prefix byte, size) pairs: the byte, and then that many bytes."""
+    return b"(?:%b)" % b"|".join(rb"\x%02x.{%d}" % pair for pair in sizes)
 
 
 _SHORT_NAME = _sized(enumerate(range(SHORT_NAME_BYTES + 1)))
 _SHORT_VALUE = rb"[SxAF]\x00\x00\x00" + _sized(enumerate(range(SHORT_VALUE_BYTES + 1)))
 _SHORT_ENTRIES = re.compile(b"(%b(?:%b|%b))|.+" % (_SHORT_NAME, _SHORT_VALUE, _sized(VALUE_SIZES.items())), re.DOTALL)
-"""Splits the leading short entries off a table, much faster than a loop. Any remainder gives one empty result."""
+"""Regex that matches the consecutive short entries at the start of an AMQP field table.
+
+It is much faster than a Python loop. At the first entry that is not short, `findall` returns one empty string for the
+whole rest of the table.
+"""
 
 
 def translate(data: bytes) -> tuple[bytes, pb.Message, dict[str, bytes], bool]:
-    """Validate and translate properties. Raises `AmqpError`.
+    """Validate encoded AMQP properties, and convert them to protobuf fields. Raises `AmqpError`.
 
-    Returns the serialized fields; a shared message with only `transient`, `priority` and `ttl_ms`; the encoded
-    properties by name; and whether there are any `ROUTING_HEADERS`.
+    The result is a tuple of:
+
+    - The serialized protobuf fields.
+    - A `Message` in which only `transient`, `priority` and `ttl_ms` are set. Other calls may return the same object.
+    - The AMQP encoding of each property, by name.
+    - Whether any of the `ROUTING_HEADERS` is present.
     """
     parts = [field_header(_PROPERTIES, len(data)), data]
     found: dict[str, bytes] = {}
@@ -77,14 +90,21 @@ def translate(data: bytes) -> tuple[bytes, pb.Message, dict[str, bytes], bool]:
 
 @lru_cache(maxsize=128)
 def _layout(flags: int) -> list[tuple[str, int | None, bytes | None]]:
-    """Return the properties that are present, each with its fixed size and the tag of its field, if it has those."""
+    """Return the AMQP properties that a content header's `flags` announce, as (name, size, protobuf tag).
+
+    The size is None if it varies. The tag is None unless the property is a short string with a protobuf field of the
+    same name.
+    """
     if flags & 3:
         raise AmqpError(Code.FRAME_ERROR, f"the property flags {flags:#06x} name an unknown property")
     return [(name, SIZES.get(name), _TAGS.get(name)) for name, flag in FLAGS.items() if flags & flag]
 
 
 def _header_entries(data: bytes, at: int, stop: int) -> dict[bytes, bytes]:
-    """Return the serialized entries of a table by name. Of a repeated name, the last counts."""
+    """Convert the AMQP field table in `data[at:stop]` to serialized protobuf header entries, by header name.
+
+    If a name occurs more than once, its last value is used.
+    """
     entries: dict[bytes, bytes] = {}
     while at < stop:
         if short := _SHORT_ENTRIES.findall(data, at, stop):

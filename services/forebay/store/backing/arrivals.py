@@ -9,14 +9,15 @@ from forebay.store.backing.run import Arrival, Run
 
 
 class Arrivals(Sequence[Arrival]):
-    """A sequence of `Arrival` values stored as columns.
+    """A batch of newly published messages (`Arrival` values), stored as one list or array for each field.
 
     Args:
         sizes: Size of each content in bytes.
-        stored: As in `Run`; None if all contents are embedded in the index.
-        expiries: None if all are 0.
-        priorities: None if all are 0.
-        persistent: One value for all messages, or one byte per message (1 for persistent).
+        stored: One byte per message: 1 if its content is in the message store, 0 if it is inside the queue index. None
+            if all contents are inside the index.
+        expiries: When each message expires, in Unix milliseconds, or 0 for never. None if no message expires.
+        priorities: The priority of each message, or None if all have priority 0.
+        persistent: Whether the messages survive a restart, as one value for all or as one byte each (1 for yes).
     """
 
     __slots__ = ("contents", "expiries", "ids", "persistent", "priorities", "sizes", "stored")
@@ -42,7 +43,10 @@ class Arrivals(Sequence[Arrival]):
 
     @classmethod
     def of(cls, arrivals: Sequence[Arrival]) -> "Arrivals":
-        """Convert a non-empty sequence of arrivals to columns."""
+        """Convert newly published messages to columnar form, with one list for each field.
+
+        There must be at least one message.
+        """
         if isinstance(arrivals, Arrivals):
             return arrivals
         contents, ids, embedded, expiries, priorities, persistent = zip(*arrivals, strict=True)
@@ -76,7 +80,7 @@ class Arrivals(Sequence[Arrival]):
         )
 
     def runs(self, first: int) -> list[Run]:
-        """Return runs numbered from `first`, split wherever persistence changes."""
+        """Return the messages as batches numbered from sequence number `first`, split wherever persistence changes."""
         whole = Run(first, self.ids, self.sizes, self.contents, expiries=self.expiries, stored=self.stored)
         if isinstance(self.persistent, bool):
             whole.persistent = whole.filed = self.persistent

@@ -1,4 +1,4 @@
-"""Reads a queue's messages, including held ones, without removing them."""
+"""Reads a queue's messages, including unacknowledged ones, without removing them."""
 
 from collections.abc import Iterable
 
@@ -10,13 +10,17 @@ from forebay.store.backing.run_queue import count_fitting
 from forebay.store.backing.stages import QueueStages
 
 WINDOW = 512
-"""Sequence numbers read from disk at a time."""
+"""Size of the range of sequence numbers that browsing a queue reads from disk in one step."""
 
 
 async def browse(
     stages: QueueStages, pending: HeldMessages, loader: MessageLoader, seq: int, count: int, max_bytes: int
 ) -> Browsed:
-    """Return messages from `seq` on, within the limits but at least one. `next` is a sequence number."""
+    """Return a page of a queue's messages from sequence number `seq` on, without removing them.
+
+    The page has at most `count` messages and `max_bytes`, but at least one message if any is left. The result's `next`
+    is a sequence number.
+    """
     candidates = [*stages.q4, *stages.q3, *pending, *stages.q2, *stages.q1]
     delta = stages.delta
     parked = _leading(pending.parked.within(range(seq, 1 << 64)), count + 1)
@@ -57,7 +61,10 @@ async def _read_delta(seqs: range, loader: MessageLoader, seq: int, count: int) 
 
 
 def _first(runs: Iterable[Run], seq: int, count: int) -> list[Run]:
-    """Return the first `count` messages from `seq` on, in order and without duplicates."""
+    """Return the first `count` messages with sequence numbers of at least `seq`.
+
+    They are sorted, and a message that is in several of the batches is returned only once.
+    """
     found: list[Run] = []
     for run in sorted(runs, key=lambda run: run.first):
         if run.last >= seq and count > 0:

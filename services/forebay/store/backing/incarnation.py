@@ -1,4 +1,7 @@
-"""A queue's incarnation: a random value that changes whenever its positions may be used for other messages."""
+"""Detects when a queue position that a reader such as Spark has saved may refer to another message.
+
+Each queue has a random incarnation ID, which changes whenever the queue's positions may be reused.
+"""
 
 from collections.abc import Callable, Mapping, Sequence
 from secrets import randbits
@@ -7,41 +10,80 @@ from struct import pack, unpack
 from forebay.msgstore.queue_index.marks import PINNED, REMOVED
 
 NOT_A_GAP = PINNED + bytes(16)
-"""Prefix of the pinned marks that are no gaps in a publisher's numbers. It would name an empty gap."""
+"""Name prefix of the stored counters that describe a queue's readers, such as which one owns it.
+
+The prefix begins with `PINNED`, which exempts a counter from eviction. Other pinned counters have names that encode a
+range of missing publisher sequence numbers (a gap). The zero bytes of this prefix encode an empty range, so these
+counters are never mistaken for gaps.
+"""
 OWNER_MARK = NOT_A_GAP + b"owner:"
-"""Followed by the owner's name. The value is the claim's token."""
+"""Name prefix of the stored counter that records which reader has claimed exclusive use of a queue.
+
+The reader's name follows the prefix. The counter's value is a number (token) that identifies the claim.
+"""
 RESERVED_MARK = NOT_A_GAP + b"reserved:"
-"""Followed by one byte, the priority. The value is the sequence number below which none may be assigned again."""
+"""Name prefix of the stored counters that stop a queue from reusing numbers a reader may have seen.
+
+Each priority level has one counter, whose name ends with a byte that holds the priority. Sequence numbers below the
+counter's value are never assigned again.
+"""
 INCARNATION_MARK = NOT_A_GAP + b"incarnation"
 NAMED_MARK = NOT_A_GAP + b"named"
-"""The sum of the reservations while every reader has named the incarnation. An older primary does not update it."""
+"""Name of a stored counter that shows whether all readers have sent the queue's incarnation ID.
+
+Readers reserve sequence numbers, so that the queue does not reuse them. As long as every reader sends the ID when it
+does so, this counter is kept equal to the total reserved over all priority levels. Older releases do not update it, so
+it then falls behind that total.
+"""
 UNNAMED_MARK = NOT_A_GAP + b"unnamed"
-"""Present once a reader has reserved positions of this incarnation without naming it."""
+"""Name of a stored flag that says that a reader has used the queue without its incarnation ID.
+
+The ID tells a reader whether the queue's positions have been reused. The flag is set when such a reader reserves
+positions.
+"""
 PERIOD_MARK = NOT_A_GAP + b"period:"
-"""Followed by big-endian 64-bit numbers: a period, and each level's reservation at its beginning. The value is 1."""
+"""Name prefix of the stored counters that record a queue's recent starts, one counter for each start.
+
+The rest of the name holds the data, as big-endian 64-bit numbers. The first number identifies the start. The others say
+how far each priority level's sequence numbers had been reserved for readers at that time. The counter's value is always
+1.
+"""
 MAX_PERIODS = 16
 
 Mark = Callable[[bytes, int], None]
 
 
 class Incarnation:
-    """The incarnation of one queue. It is stored as marks, which older replicas keep without knowing their meaning."""
+    """A queue's random ID, which changes whenever the queue may reuse its positions for other messages.
+
+    A reader saves the ID with its position, to detect that the position is no longer valid. The ID is stored as one of
+    the queue's named counters, which replicas of older releases preserve without interpreting them.
+    """
 
     def __init__(self, mark: Mark, marks: Mapping[bytes, int]) -> None:
         self._mark = mark
         self._value = marks.get(INCARNATION_MARK)
         self._reserved = sum(value for name, value in marks.items() if name.startswith(RESERVED_MARK))
         self.has_unnamed = UNNAMED_MARK in marks or self._reserved != marks.get(NAMED_MARK, 0)
-        """Whether a reader's record without an incarnation can belong to this one."""
+        """Whether a reader may have reserved positions without sending the queue's ID since the ID changed.
+
+        If so, a position that was saved without an ID may still be valid.
+        """
 
     def get(self) -> str:
-        """Return the incarnation. It is created on first use, and durable after the next commit."""
+        """Return the queue's incarnation ID, which changes whenever its positions may be reused.
+
+        It is created on first use, and durable after the next commit.
+        """
         if self._value is None:
             self._assign()
         return f"{self._value:016x}"
 
     def note_reserved(self, count: int, *, named: bool) -> None:
-        """Record that the queue's reservations have grown by `count`."""
+        """Record that a reader has reserved `count` more sequence numbers, so the queue will not reuse them.
+
+        `named` says whether the reader's request included the queue's incarnation ID.
+        """
         self._reserved += count
         if not named and not self.has_unnamed:
             self.has_unnamed = True
@@ -50,7 +92,7 @@ class Incarnation:
             self._mark(NAMED_MARK, self._reserved)
 
     def renew(self) -> None:
-        """Begin another incarnation, which no earlier record of a reader belongs to."""
+        """Give the queue a new incarnation ID, which tells readers that their saved positions are invalid."""
         self._assign()
         self._mark(NAMED_MARK, self._reserved)
         self._mark(UNNAMED_MARK, REMOVED)
@@ -62,20 +104,28 @@ class Incarnation:
 
 
 class Periods:
-    """The reservations with which a queue began after each of its last starts.
+    """Detects that a queue has been rolled back, for example by restoring a volume snapshot.
 
-    A volume snapshot looks like a crash. But a reader from an earlier period that has a position above the
-    reservations with which the next one began has seen a history that the queue has lost.
+    Readers reserve sequence numbers before they read them. At each of the queue's recent starts, this class records how
+    far the numbers were reserved. The time from one start to the next is called a period.
+
+    To the queue itself, a restored snapshot looks like a crash. A reader reveals it by presenting a position that is
+    higher than anything recorded as reserved when the position's period ended. That reader has seen messages that the
+    queue has lost.
     """
 
     def __init__(self, mark: Mark, marks: Mapping[bytes, int]) -> None:
         self._mark = mark
         stored = (name.removeprefix(PERIOD_MARK) for name in marks if name.startswith(PERIOD_MARK))
-        self._periods = sorted(unpack(f">{len(each) // 8}Q", each) for each in stored)
+        self._periods = sorted(unpack(f">{len(name) // 8}Q", name) for name in stored)
         self._current = 0
 
     def current(self, reserved: Sequence[int], now_ms: int) -> int:
-        """Return the number of this start's period. The first call begins it, and must precede any reservation."""
+        """Return a number that identifies the time from the queue's latest start to its next (a period).
+
+        The first call assigns the number, and stores it together with `reserved`: how far readers have reserved the
+        sequence numbers of each priority level. Make that call before any more numbers are reserved.
+        """
         if not self._current:
             # The time makes it higher than the numbers that a snapshot has forgotten.
             self._current = max(now_ms, 1, *(period[0] + 1 for period in self._periods))
@@ -86,7 +136,11 @@ class Periods:
         return self._current
 
     def reserved_after(self, period: int, reserved: Sequence[int]) -> Sequence[int]:
-        """Return the reservations at the end of a period, or the present ones, `reserved`, if it has not ended."""
+        """Return how far readers had reserved each priority level's sequence numbers at the end of `period`.
+
+        A period is the time from one start of the queue to the next. If `period` has not ended yet, return `reserved`,
+        which has the current values.
+        """
         later = (levels for number, *levels in self._periods if number > period and len(levels) == len(reserved))
         return next(later, reserved) if period else reserved
 
@@ -96,7 +150,11 @@ def _period_mark(period: Sequence[int]) -> bytes:
 
 
 def renew_after_restore(mark: Mark, marks: Mapping[bytes, int]) -> None:
-    """Give a restored queue another incarnation, and its claim another token, which stops readers that name none."""
+    """Invalidate the positions that readers have saved for a queue, after it was restored from a backup.
+
+    The queue gets a new incarnation ID, which stops the readers that send the old ID. Some readers send no ID, so the
+    number that identifies a reader's claim on the queue (its token) is replaced too.
+    """
     if any(name.startswith((INCARNATION_MARK, OWNER_MARK, RESERVED_MARK)) for name in marks):
         Incarnation(mark, marks).renew()
     for name in marks:

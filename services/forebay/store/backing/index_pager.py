@@ -9,19 +9,22 @@ from forebay.msgstore.queue_index.segment import MAX_DELIVERIES
 from forebay.store.backing.run import Run
 
 MAX_COUNTED = MAX_DELIVERIES - 1
-"""Counting stops here, because the highest value marks a rejected message."""
+"""Highest delivery count that is recorded. The next value is reserved to mark a rejected message."""
 
 
 class IndexPager:
-    """A `Pager` backed by the index. Transient messages are indexed only when they are paged out."""
+    """Pages a queue's messages out of memory by making sure that the on-disk index has them.
+
+    It implements `Pager`. Transient messages are added to the index only when they are paged out.
+    """
 
     def __init__(self, index: QueueIndex) -> None:
         self._index = index
         self.soonest = 0
-        """Lower bound on the earliest expiry in delta; 0 for none."""
+        """Lower bound on the earliest expiry among the messages that are only on disk (delta); 0 for none."""
 
     def page_out(self, run: Run) -> Run:
-        """See `Pager`."""
+        """Make sure that a message batch's contents are on disk, and return the batch without them."""
         if run.contents is None:
             return run
         if not run.filed and not (run.stored and 0 not in run.stored):
@@ -30,12 +33,12 @@ class IndexPager:
         return run.with_contents(None)
 
     def file(self, run: Run) -> None:
-        """Make sure that the index has these messages."""
+        """Add a batch of messages to the queue's on-disk index, unless it is already there."""
         if not run.filed:
             self._publish(run)
 
     def ensure_indexed(self, run: Run) -> None:
-        """See `Pager`."""
+        """Make sure that the index has these messages and their expiries, so that they can leave memory entirely."""
         self.file(run)
         if run.expiries:
             self._index.set_expiries(run.first, run.expiries)
@@ -43,7 +46,7 @@ class IndexPager:
                 self.soonest = min(self.soonest or run.soonest, run.soonest)
 
     def refresh_soonest(self, seqs: range) -> None:
-        """Set `soonest` to the earliest expiry among these sequence numbers."""
+        """Recompute `soonest`, the earliest expiry time of the on-disk messages with these sequence numbers."""
         self.soonest = self._index.next_expiry(seqs)
 
     def _publish(self, run: Run) -> None:
@@ -52,7 +55,7 @@ class IndexPager:
 
 
 def run_to_batch(run: Run) -> EntryBatch:
-    """Convert a run to index entries."""
+    """Convert a batch of consecutive messages to index entries."""
     bodies: Sequence[bytes | None] | None = run.contents
     if bodies and run.stored:
         pairs = zip(run.stored, bodies, strict=True)
@@ -71,7 +74,7 @@ def count_delivery(index: QueueIndex, run: Run) -> None:
 
 
 def deliveries_after_requeue(run: Run) -> "array[int] | None":
-    """Return the delivery counts of held messages, including the current delivery if it counts."""
+    """Return the delivery counts of unacknowledged messages, including the current delivery if it counts."""
     if not run.counted:
         return run.deliveries
     if run.deliveries is None:
@@ -80,7 +83,10 @@ def deliveries_after_requeue(run: Run) -> "array[int] | None":
 
 
 def record_deliveries(index: QueueIndex, first: int, deliveries: Iterable[int]) -> None:
-    """Write the non-zero delivery counts of consecutive messages to the index."""
+    """Write the delivery counts of consecutive messages to the queue index, skipping counts of 0.
+
+    `first` is the sequence number of the first message.
+    """
     for times, group in groupby(deliveries):
         count = sum(1 for _ in group)
         if times:

@@ -7,24 +7,37 @@ from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.run import Run
 
 TURNS = 3
-"""In a quorum queue, one in this many deliveries may go to a message of normal priority."""
+"""Length of the delivery cycle of a quorum queue that has messages of both high and normal priority.
+
+One delivery in each cycle may go to a message of normal priority.
+"""
 _ID_PREFIX_BYTES = 8
-"""IDs that agree in these come from one run of a Store, and ascend."""
+"""Number of leading bytes of a message ID that identify the Store process that created the ID.
+
+If two IDs have the same prefix, the lower ID belongs to the older message.
+"""
 
 
 class LevelOrder(Enum):
-    """Which level gives the next message."""
+    """The rule that chooses the priority level from which the next message is delivered or dropped."""
 
     DROP_LOWEST = auto()
-    """The highest is delivered first, and a length limit drops from the lowest."""
+    """The highest priority is delivered first, and a length limit drops from the lowest priority."""
     CLASSIC = auto()
-    """The highest is first for both, as in a classic queue of RabbitMQ."""
+    """The highest priority is both delivered and dropped first, as in a classic queue of RabbitMQ."""
     QUORUM = auto()
-    """Like `CLASSIC` with two levels, of which the lower gets turns too, as in a quorum queue of RabbitMQ 4."""
+    """Two priorities, normal and high, as in a quorum queue of RabbitMQ 4.
+
+    High priority is preferred for delivery and for dropping, but normal priority gets a share of the turns.
+    """
 
 
 def next_quorum_level(normal: BackingQueue, high: BackingQueue, *, needs_contents: bool = True) -> int:
-    """Choose between two levels with ready messages. One that has to be loaded before a choice is possible is next."""
+    """Return the priority that a quorum queue delivers next: 0 for normal, 1 for high.
+
+    Both priorities must have ready messages. The choice depends on the first message of each. If one of these is not in
+    memory, return its priority, so that the caller loads it.
+    """
     first, urgent = normal.head(), high.head()
     if first is None or (needs_contents and normal.cold):
         return 0

@@ -9,7 +9,11 @@ from forebay.store.backing.run import Run
 
 
 class MessageLoader:
-    """Reads entries from the queue index, in worker threads, and bodies from the message stores."""
+    """Loads a queue's messages from disk.
+
+    Their metadata is read from the queue index, in worker threads. Bodies that are not in the index are read from the
+    message stores.
+    """
 
     def __init__(self, index: QueueIndex, bodies: Bodies, transient: Bodies) -> None:
         self._index = index
@@ -17,16 +21,25 @@ class MessageLoader:
         self._transient = transient
 
     async def read_range(self, seqs: range) -> list[Run]:
-        """Return the indexed messages in a range, in order. A run has contents only if all of them are embedded."""
+        """Read the messages with these sequence numbers from the queue index, as batches in order.
+
+        A batch includes the message bodies only if all of them are stored in the index itself.
+        """
         return [batch_to_run(batch) for batch in await in_thread(lambda: self._index.read_batches(seqs))]
 
     async def read_ranges(self, wanted: Sequence[range]) -> list[list[Run]]:
-        """Like `read_range`, for several."""
+        """Read several ranges of sequence numbers from the queue index, with one result for each range.
+
+        Each result is like that of `read_range`.
+        """
         read = await in_thread(lambda: [self._index.read_batches(seqs) for seqs in wanted])
         return [list(map(batch_to_run, batches)) for batches in read]
 
     async def contents(self, runs: Sequence[Run]) -> list[Run]:
-        """Return the same messages with their contents loaded, omitting any that are unreadable."""
+        """Load the bodies of these message batches from disk, and return the completed batches.
+
+        Unreadable messages are left out.
+        """
         embedded = [run for run in runs if run.contents is None and not _all_stored(run)]
         batches = await in_thread(lambda: [self._index.read_batches(run.seqs) for run in embedded]) if embedded else []
         read = dict(zip((run.first for run in embedded), batches, strict=True))
@@ -59,7 +72,7 @@ class MessageLoader:
 
 
 def batch_to_run(batch: EntryBatch) -> Run:
-    """Convert index entries to a run."""
+    """Convert index entries to a `Run`, the backing queue's batch of consecutive messages."""
     first, ids, sizes, expiries, bodies, persistent, deliveries = batch
     stored = bytes(body is None for body in bodies) if bodies else b"\x01" * len(ids)
     embedded = [body for body in bodies or () if body is not None]
@@ -80,7 +93,7 @@ def _all_stored(run: Run) -> bool:
 
 
 def _with_loaded_contents(run: Run, batches: list[EntryBatch], stored: dict[bytes, bytes | None]) -> Iterator[Run]:
-    """Yield the parts of a run whose contents were read."""
+    """Yield the parts of a message batch whose contents were read."""
     if run.stored is None and len(batches) == 1 and len(batches[0].ids) == len(run):
         bodies = [body for body in batches[0].bodies or () if body is not None]
         if len(bodies) == len(run):
@@ -95,7 +108,7 @@ def _with_loaded_contents(run: Run, batches: list[EntryBatch], stored: dict[byte
 
 
 def _readable_parts(run: Run, contents: list[bytes | None]) -> Iterator[Run]:
-    """Split a run around the contents that are missing."""
+    """Split a message batch around the messages whose contents are missing."""
     start = 0
     for stop in range(len(contents) + 1):
         if stop == len(contents) or contents[stop] is None:

@@ -11,13 +11,13 @@ PAGE_OUT_MESSAGES = 8000
 """Maximum number of contents paged out in one step."""
 
 MIN_BETAS = 16384
-"""Messages whose metadata may stay in memory regardless of the target."""
+"""Number of paged-out messages whose metadata may stay in memory, whatever the memory target."""
 
 MIN_DELTA_BATCH = 4096
-"""Minimum number of messages moved to delta at a time."""
+"""Minimum number of messages moved at a time to delta, the stage that is only on disk."""
 
 Q3_HEAD_MESSAGES = 256
-"""Messages at the head of q3 that are never moved to delta, because they are needed next."""
+"""Number of messages at the head of the stage q3 that keep their metadata in memory, as they are needed next."""
 
 
 class PagingPolicy:
@@ -36,12 +36,15 @@ class PagingPolicy:
 
     @property
     def under_pressure(self) -> bool:
-        """Whether the queue has reached its target or has paged-out messages."""
+        """Whether the queue is short of memory.
+
+        That is so if it has as many messages in memory as its target allows, or has already paged messages out to disk.
+        """
         stages = self._stages
         return self.ram_count >= self._rates.target or stages.q3.count > 0
 
     def reduce(self) -> bool:
-        """Run one paging step, and return whether it changed anything."""
+        """Page a limited number of messages out of memory, and return whether any were paged out."""
         if self._rates.target == inf:
             return False
         before = self.ram_count, self._stages.delta.count
@@ -60,7 +63,7 @@ class PagingPolicy:
             pass
 
     def _page_out(self, quota: int) -> None:
-        """Page out ready or held messages, starting with whichever kind grows faster."""
+        """Page out ready or unacknowledged messages, starting with whichever kind grows faster."""
         if self._rates.acks_grow_faster:
             quota -= self._pending.page_out(quota, self._pager.page_out)
             self._stages.alphas_to_betas(quota)

@@ -15,7 +15,7 @@ from forebay.util.aliases import renamed
 
 
 class Bodies(Protocol):
-    """Storage for contents that are not embedded in the index, such as a `MessageStore`."""
+    """Storage for the message bodies that are kept outside the queue index, such as a `MessageStore`."""
 
     async def fetch(self, ids: Sequence[bytes]) -> list[bytes | None]:
         """Return the contents in the order of the IDs, with None for any that is missing or damaged."""
@@ -27,21 +27,28 @@ class Bodies(Protocol):
 
 
 class Batch(NamedTuple):
-    """A queue's changes up to one instant, ready to be written. Counts are cumulative since the queue was opened.
+    """Identifies all changes to a queue up to one instant, so that one commit can write them to disk.
 
-    A batch whose write failed may be discarded, because the next one includes it.
+    Its fields are running totals since the queue was opened. If writing a batch fails, it may therefore be discarded:
+    the next batch covers the same changes.
     """
 
     taken: tuple[JournalPosition, ...]
-    """Index changes to write, per level."""
+    """For each priority level, the position in the queue index's journal up to which this commit writes."""
     arrivals: tuple[int, ...]
-    """Number of runs published, per level."""
+    """For each priority level, the number of groups of messages published up to this commit.
+
+    It is a running total since the queue was opened.
+    """
     releases: tuple[int, ...]
-    """Number of reference releases, per level."""
+    """For each priority level, the number of requests to release message bodies up to this commit.
+
+    Such a request is made when messages are acknowledged. The number is a running total since the queue was opened.
+    """
 
     @property
     def needs_disk(self) -> bool:
-        """Whether there is anything to write."""
+        """Whether this batch of queue changes has anything to write to disk."""
         return any(taken.upto for taken in self.taken)
 
 
@@ -49,7 +56,7 @@ class Browsed(NamedTuple):
     """One page of browsed messages."""
 
     runs: list[Run]
-    """The messages in queue order, including held ones, with their contents loaded."""
+    """The messages in queue order, including unacknowledged ones, with their contents loaded."""
     next: int
     """Position of the next page; 0 if there are no more messages."""
 
@@ -57,7 +64,10 @@ class Browsed(NamedTuple):
 @renamed(ram_octets="ram_bytes")
 @dataclass(slots=True)
 class LevelStats:
-    """Internal state of one priority level. `q1` to `q4` and `delta` are message counts; see `stages`."""
+    """Paging statistics and message rates of one priority level of a queue.
+
+    `q1` to `q4` and `delta` count the messages in each stage between memory and disk, as in RabbitMQ. See `stages`.
+    """
 
     level: int
     q1: int
@@ -70,24 +80,28 @@ class LevelStats:
     """Maximum number of messages to keep in memory; None if unlimited."""
     ram_count: int
     ram_bytes: int
-    """Size of the contents in memory, including held messages and unsaved index entries."""
+    """Size of the contents in memory, including unacknowledged messages and unsaved index entries."""
     ingress_rate: float
-    """In messages per second, like the other rates."""
+    """Rate of published messages. Like the other rates, it is in messages per second."""
     egress_rate: float
     ack_ingress_rate: float
     ack_egress_rate: float
 
 
 class BackingQueue(Protocol):
-    """A persistent message queue. Methods run on one event loop, except those documented as blocking.
+    """The interface to the storage of one queue's messages, in memory and on disk.
 
-    A published message becomes ready once the `Batch` that covers it has been written and settled. `fetch`, `drop` and
-    `expire` move ready messages to the held state, where they stay until `ack` or `requeue`. Changes that have not been
-    written are lost in a crash.
+    Methods run on one event loop, except those documented as blocking.
+
+    Changes are committed in three steps: `take` collects them as a `Batch`, `write` stores it, and `settle` makes the
+    newly published messages ready for delivery. A crash loses the changes that have not been written.
+
+    `fetch`, `drop` and `expire` take ready messages from the queue without deleting them. These messages stay
+    unacknowledged until `ack` or `requeue`.
     """
 
     def publish(self, arrivals: Sequence[Arrival]) -> list[Span]:
-        """Assign sequence numbers to new messages, and return their spans in arrival order."""
+        """Assign sequence numbers to new messages, and return the assigned ranges in arrival order."""
         ...
 
     def take(self) -> Batch | None:
@@ -95,14 +109,18 @@ class BackingQueue(Protocol):
         ...
 
     def write(self, batch: Batch, *, sync: bool = True) -> None:
-        """Write a batch, durably if `sync` is set. Blocks, and may run in another thread.
+        """Write the queue changes that `take` returned to disk, with an fsync if `sync` is set.
 
-        After a `DiskFullError` nothing is lost: discard the batch and take another later. `StoreFailedError` is fatal.
+        This blocks, and may run in another thread. After a `DiskFullError` nothing is lost: discard the batch, and call
+        `take` again later. `StoreFailedError` is fatal.
         """
         ...
 
     def settle(self, batch: Batch) -> int:
-        """Make a written batch's messages ready and drop its released references. Return how many became ready."""
+        """Finish a written batch: make its new messages ready, and release the bodies of its removed ones.
+
+        Return how many messages became ready.
+        """
         ...
 
     @property
@@ -115,7 +133,9 @@ class BackingQueue(Protocol):
         ...
 
     def fetch(self, count: int, octets: int, *, counted: bool = True) -> list[Run]:
-        """Hold and return messages from the head, with contents: at most `count` and `octets`, but at least one.
+        """Return messages from the head of the queue, with their contents, and mark them as unacknowledged.
+
+        The limits are `count` messages and `octets` bytes, but the first message may exceed `octets`.
 
         If `counted`, the persistent delivery count is incremented. Returns nothing if the queue is empty or `cold`.
         Expired messages are not skipped, so call `expire` first.
@@ -129,7 +149,7 @@ class BackingQueue(Protocol):
 
     @property
     def cooling(self) -> bool:
-        """Whether the queue will soon be cold. Calling `warm` now avoids a pause in deliveries."""
+        """Whether the messages in memory will soon run out. Calling `warm` now avoids a pause in deliveries."""
         ...
 
     async def warm(self) -> None:
@@ -137,34 +157,49 @@ class BackingQueue(Protocol):
         ...
 
     def ack(self, spans: Sequence[Span]) -> None:
-        """Remove held messages. Raises `UnknownSpanError`, and changes nothing, if any is not held."""
+        """Acknowledge fetched messages, which removes them.
+
+        Raises `UnknownSpanError`, and changes nothing, if any of them is not awaiting acknowledgement.
+        """
         ...
 
     def requeue(self, spans: Sequence[Span]) -> None:
-        """Return held messages to their original positions. Raises like `ack`."""
+        """Return unacknowledged messages to their original positions. Raises like `ack`."""
         ...
 
     def held(self, spans: Sequence[Span]) -> list[Run]:
-        """Return the held messages of these spans, possibly without contents. Raises like `ack`."""
+        """Return the unacknowledged messages in these sequence ranges, possibly without their contents.
+
+        Raises `UnknownSpanError` if a message in the ranges is not awaiting acknowledgement.
+        """
         ...
 
     def drop(self, count: int) -> list[Run]:
-        """Hold and return up to `count` of the oldest messages of the lowest priority, possibly without contents.
+        """Take up to `count` messages that a length limit should drop, and return them, possibly without contents.
+
+        They are the oldest ones. With priorities, the queue's `LevelOrder` chooses the level. They stay unacknowledged
+        until `ack` or `requeue`.
 
         Returns fewer if the rest must first be read from disk: await `warm_victims`, then call it again.
         """
         ...
 
     async def warm_victims(self) -> None:
-        """Load the messages that the next `drop` needs."""
+        """Load from disk the messages that the next call of `drop` will take from the queue."""
         ...
 
     def expire(self, now_ms: int) -> list[Run]:
-        """Hold and return the expired ready messages whose metadata is in memory, possibly without contents."""
+        """Take and return the expired ready messages whose metadata is in memory, possibly without contents.
+
+        They stay unacknowledged until `ack` or `requeue`.
+        """
         ...
 
     async def expire_deep(self, now_ms: int) -> list[Run]:
-        """Like `expire`, for messages that are only on disk. Handles a few thousand per call at most."""
+        """Take and return expired ready messages that are only on disk, a few thousand per call at most.
+
+        They stay unacknowledged until `ack` or `requeue`.
+        """
         ...
 
     def next_expiry(self) -> int:
@@ -180,11 +215,14 @@ class BackingQueue(Protocol):
         ...
 
     def position(self, span: Span) -> int:
-        """Return the queue position of a span's first message. The others follow consecutively."""
+        """Return the queue position of the first message in a range. The other messages follow consecutively."""
         ...
 
     async def browse(self, position: int, count: int, octets: int) -> Browsed:
-        """Return messages from a position (0 for the head): at most `count` and `octets`, but at least one."""
+        """Return a page of messages without removing them, starting at `position` (0 for the queue's head).
+
+        The page has at most `count` messages and `octets` bytes, but its first message may exceed `octets`.
+        """
         ...
 
     async def purge(self) -> int:
@@ -202,12 +240,12 @@ class BackingQueue(Protocol):
 
     @property
     def unacked(self) -> int:
-        """Number of held messages."""
+        """Number of messages that have been taken from the queue, but not yet acknowledged or requeued."""
         ...
 
     @property
     def unacked_octets(self) -> int:
-        """Size of the held messages in bytes."""
+        """Size of the unacknowledged messages in bytes."""
         ...
 
     @property
@@ -216,7 +254,7 @@ class BackingQueue(Protocol):
         ...
 
     def insides(self) -> list[LevelStats]:
-        """Return the internal state of each level, highest first."""
+        """Return the paging statistics and message rates of each priority level, highest priority first."""
         ...
 
     def set_target(self, duration: float) -> None:
@@ -225,7 +263,10 @@ class BackingQueue(Protocol):
 
     @property
     def duration(self) -> float:
-        """Seconds of traffic that the messages in memory represent; inf if the queue is idle."""
+        """The number of messages in memory divided by the queue's total message rate, in seconds.
+
+        It is infinite if the queue is idle.
+        """
         ...
 
     def update_rates(self) -> None:
@@ -238,28 +279,39 @@ class BackingQueue(Protocol):
         ...
 
     def checkpoint(self) -> None:
-        """Compact the journals. Blocks and raises like `write`, and must not run during one.
+        """Compact the journal files of the queue's index.
 
-        It must not persist messages or marks added since the last `take`: their bodies may not be stored yet.
+        This blocks, raises the same errors as `write`, and must not run at the same time as `write`. It must not
+        persist the messages or named counters that were added since the last `take`, because the bodies of those
+        messages may not be on disk yet.
         """
         ...
 
     def mark(self, name: bytes, value: int) -> None:
-        """Store a named number, which becomes durable with the messages published before it; see `QueueIndex.mark`."""
+        """Raise a named counter (a mark) that is stored with the queue to `value`.
+
+        The value becomes durable together with the messages published before this call. See `QueueIndex.mark`.
+        """
         ...
 
     def marks(self) -> dict[bytes, int]:
-        """Return all marks."""
+        """Return the named counters (marks) that are stored with the queue."""
         ...
 
     def references(self) -> Iterator[tuple[bytes, int]]:
-        """Yield the persistent message store IDs that this queue refers to, with counts, for a recount. Blocks."""
+        """Yield the ID of each persistent message body that this queue uses, with its number of references.
+
+        The message store rebuilds its reference counts from them. This blocks.
+        """
         ...
 
     async def unmarked(self) -> list[Run]:
-        """Return the recovered messages that follow the last mark, whose marks may have been lost.
+        """Return the recovered messages that were written after the last update of the queue's named counters (marks).
 
-        Beyond the first few megabytes they may lack their contents; see `contents_of`.
+        A counter update is written after the messages that it describes, so a crash may have kept these messages but
+        lost their updates. See `mark`.
+
+        Only the first few megabytes of messages are sure to include their contents. `contents_of` loads the rest.
         """
         ...
 
@@ -281,18 +333,21 @@ class QueueDamage(NamedTuple):
 
     messages: int = 0
     index_parts: int = 0
-    """Files or byte ranges of the index, with an unknown number of messages."""
+    """Number of damaged files or byte ranges of the index, each with an unknown number of messages."""
 
 
 def get_damage(queue: BackingQueue) -> QueueDamage:
-    """Return the queue's `damage` property."""
+    """Return what a queue has found missing or damaged on disk.
+
+    The result is empty if the queue's implementation lacks the optional `damage` property.
+    """
     return getattr(queue, "damage", QueueDamage())
 
 
 def set_deliveries(queue: BackingQueue, span: Span, times: int, *, on_disk_only: bool = False) -> None:
-    """Replace the delivery count of held messages, including the current delivery.
+    """Replace the delivery count of unacknowledged messages. `times` includes the current delivery.
 
-    on_disk_only: the count applies only if the store crashes while the messages are held.
+    With `on_disk_only`, the count applies only if the store crashes while the messages are unacknowledged.
     """
     if method := getattr(queue, "set_deliveries", None):
         method(span, times, on_disk_only=on_disk_only)

@@ -12,7 +12,7 @@ DATA = "data"
 QUEUES = "queues"
 """Subdirectory of `DATA` with one directory per queue, named by its UID."""
 LEVEL = re.compile(r"p\d+")
-"""Matches the subdirectories of a priority queue, one per level."""
+"""Pattern for the names of a priority queue's subdirectories, one per level."""
 
 
 def queue_path(uid: str) -> str:

@@ -21,19 +21,28 @@ LOAD_MESSAGES = 2048
 """Maximum number of messages loaded at a time."""
 
 LOAD_BYTES = 4 << 20
-"""Content bytes loaded at a time. A single message and embedded contents may exceed it."""
+"""Maximum bytes of message contents that are loaded from disk at a time.
+
+A load can exceed this if a single message is larger, or if the contents are stored inside the queue index.
+"""
 
 MIN_LOAD_BYTES = 64 << 10
-"""Loads become smaller, down to this size, while memory pressure pages them out again before they are delivered."""
+"""Minimum size of a load from disk, in bytes.
+
+Loads shrink toward it while memory pressure pages them out again before they are delivered.
+"""
 
 MIN_LOAD_MESSAGES = 256
-"""Messages loaded at a time however low the memory target is."""
+"""Minimum number of messages that a load aims for, however low the memory target is. Its byte limit still applies."""
 
 Q3_RESERVE = 64
-"""Messages that stay in q3 while delta is not empty."""
+"""Number of messages to keep in the paging stage q3 while later messages are only on disk.
+
+For a message in q3, the metadata is in memory and the content is on disk.
+"""
 
 WINDOW = 4096
-"""Messages on disk that are checked for expiry at a time."""
+"""Size of the range of sequence numbers that is checked for expired on-disk messages in one step."""
 
 
 class QueueReader:
@@ -61,11 +70,14 @@ class QueueReader:
         self._wasted = False
 
     def note_wasted(self) -> None:
-        """Note that loaded messages were paged out before they were delivered."""
+        """Make future loads from disk smaller, because loaded messages were paged out before their delivery."""
         self.load_bytes, self._wasted = max(self.load_bytes // 4, MIN_LOAD_BYTES), True
 
     async def warm(self) -> None:
-        """Load the head of q3 into q4, and continue from delta if q3 runs low."""
+        """Load the contents of the next messages to deliver (from stage q3 into q4).
+
+        If q3 runs low, also read more messages from the on-disk stage, delta.
+        """
         stages = self._stages
         async with self._lock:
             wanted = int(max(MIN_LOAD_MESSAGES, min(LOAD_MESSAGES, self._rates.target)))
@@ -86,7 +98,10 @@ class QueueReader:
             stages.move_up()
 
     async def refill(self, limit: int | None = None) -> None:
-        """Refill q3 from delta if it is nearly empty, with about `limit` messages at most."""
+        """Refill the stage q3 from the on-disk stage, delta, if q3 is nearly empty.
+
+        Read about `limit` messages at most.
+        """
         count = min(limit or LOAD_MESSAGES, LOAD_MESSAGES)
         async with self._lock:
             if self._stages.q3.count <= 1 and self._stages.delta.count:
@@ -94,7 +109,7 @@ class QueueReader:
             self._stages.move_up()
 
     async def expired(self, now: int) -> list[Run]:
-        """Remove and return one window of expired messages from delta."""
+        """Scan one window of the messages that are only on disk, and remove and return those that have expired."""
         async with self._lock:
             taken = await self._take_expired(now)
             self._stages.move_up()
@@ -102,7 +117,11 @@ class QueueReader:
         return taken
 
     async def extract(self, wanted: Sequence[range]) -> list[Run]:
-        """Remove and return the messages of some ascending ranges from all stages; see `QueueStages.take_each`."""
+        """Remove and return the ready messages whose sequence numbers are in the ascending ranges `wanted`.
+
+        This includes the messages that are only on disk. One message may be left for a later call; see
+        `QueueStages.take_each`.
+        """
         delta = self._stages.delta
         async with self._lock:
             on_disk = range(max(wanted[0].start, delta.start), min(wanted[-1].stop, delta.stop))
@@ -114,7 +133,10 @@ class QueueReader:
         return sorted(taken, key=lambda run: run.first)
 
     async def purge(self, upto: int, done: Callable[[Run], None]) -> int:
-        """Remove delta's messages before `upto`, passing each run to `done`. Return their number."""
+        """Remove the messages that are only on disk and have sequence numbers below `upto`.
+
+        `done` is called with each removed batch. Return the number of messages removed.
+        """
         removed = 0
         delta = self._stages.delta
         async with self._lock:
@@ -126,7 +148,10 @@ class QueueReader:
         return removed
 
     async def forget_ready(self) -> int | None:
-        """Empty the stages without reading them, and return the first sequence number that they had."""
+        """Drop the queue's in-memory record of all ready messages, without reading anything from disk.
+
+        Return the sequence number of the first dropped message, or None.
+        """
         stages = self._stages
         async with self._lock:
             head = stages.head
@@ -137,11 +162,18 @@ class QueueReader:
         return head.first if head else None
 
     def count(self, seqs: range) -> int:
-        """Return how many messages in a range are indexed and neither acknowledged nor held."""
+        """Return how many of these sequence numbers belong to ready messages in the queue index.
+
+        A message is ready if it has been neither fetched nor acknowledged.
+        """
         return sum(map(len, self._pending.without(self._index.holding(seqs))))
 
     async def _advance(self, count: int, max_bytes: int) -> list[Run]:
-        """Take about `count` messages (some, if any exist) from the head of delta, loading `max_bytes` of contents."""
+        """Remove and return about `count` messages from the start of the queue's on-disk part.
+
+        Bodies are loaded only for the first messages, up to `max_bytes`. At least one message is returned, if any is
+        left.
+        """
         delta = self._stages.delta
         while delta.count:
             if runs := await self._read(range(delta.start, min(delta.stop, delta.start + count)), max_bytes):
@@ -149,7 +181,10 @@ class QueueReader:
         return []
 
     async def _read(self, seqs: range, max_bytes: int = 0) -> list[Run]:
-        """Take the messages in a leading range of delta, loading `max_bytes` of contents."""
+        """Read the messages `seqs` from the start of the queue's on-disk part, and remove them from it.
+
+        Contents are loaded only for the first messages, up to `max_bytes`.
+        """
         delta = self._stages.delta
         insertions = delta.insertions
         runs = await self._loader.read_range(seqs)
@@ -174,12 +209,15 @@ class QueueReader:
         return []
 
     def _ready(self, run: Run) -> Iterator[Run]:
-        """Yield the parts of a loaded run that have not been fetched or acknowledged meanwhile."""
+        """Yield the parts of a loaded message batch that have not been fetched or acknowledged meanwhile."""
         for seqs in self._pending.without(self._index.holding(run.seqs)):
             yield run.part(seqs.start - run.first, seqs.stop - run.first)
 
     def _shrink(self, start: int, removed_bytes: int) -> None:
-        """Advance the start of delta."""
+        """Make the queue's on-disk part (delta) begin at the sequence number `start`.
+
+        `removed_bytes` is the size of the messages that have left it.
+        """
         delta = self._stages.delta
         delta.start = start
         delta.count = self.count(delta.seqs)
@@ -188,7 +226,7 @@ class QueueReader:
             delta.clear()
 
     def _forget(self, runs: Sequence[Run]) -> None:
-        """Subtract these runs from delta's totals."""
+        """Subtract these message batches from the count and size of the on-disk stage (delta)."""
         delta = self._stages.delta
         delta.count -= total(runs)
         delta.size_bytes -= sum(run.size_bytes for run in runs)
@@ -196,7 +234,11 @@ class QueueReader:
             delta.clear()
 
     def _place_from_delta(self, runs: Sequence[Run], reserve: int) -> None:
-        """Append runs from delta to q4 if they have contents, otherwise to q3, leaving `reserve` in q3."""
+        """Add messages that were just read from disk to the queue's in-memory stages.
+
+        Messages whose contents were loaded go to q4, from which they can be delivered. The others go to q3, which keeps
+        only metadata. If more messages remain on disk, the last `reserve` messages go to q3 in any case.
+        """
         stages = self._stages
         q4_budget = total(runs) - (reserve if stages.delta.count else 0)
         for run in runs:
@@ -210,7 +252,7 @@ class QueueReader:
                 stages.q3.append(self._pager.page_out(run.part(count, len(run))))
 
     def _place_loaded(self, requested: Sequence[Run], loaded: Sequence[Run]) -> None:
-        """Move the loaded head of q3 to q4, and drop the messages that were unreadable."""
+        """Move messages whose contents were loaded from the stage q3 to q4, and drop those that were unreadable."""
         q3 = self._stages.q3
         while q3.count:
             head = q3.pop_first()
@@ -247,7 +289,7 @@ class QueueReader:
 
 
 def _peek(queue: Iterable[Run], count: int) -> list[Run]:
-    """Return the leading runs that cover `count` messages."""
+    """Return whole batches from the start of `queue`, stopping once they hold at least `count` messages."""
     found: list[Run] = []
     for run in queue:
         if count <= 0:
@@ -258,7 +300,7 @@ def _peek(queue: Iterable[Run], count: int) -> list[Run]:
 
 
 def split_by_size(runs: Sequence[Run], max_bytes: int, *, at_least_one: bool = False) -> tuple[list[Run], list[Run]]:
-    """Split runs into the leading messages that fit in `max_bytes`, and the rest."""
+    """Split message batches into the leading messages that fit in `max_bytes`, and the rest."""
     near: list[Run] = []
     for at, run in enumerate(runs):
         count = count_fitting(run, len(run), max_bytes) or int(at_least_one and not near)
@@ -270,12 +312,12 @@ def split_by_size(runs: Sequence[Run], max_bytes: int, *, at_least_one: bool = F
 
 
 def _within(runs: Iterable[Run], ranges: Sequence[range]) -> Iterator[Run]:
-    """Yield the parts of the runs that lie in the ascending ranges."""
+    """Yield the parts of the message batches that lie in the ascending sequence ranges."""
     return (part for run in runs for part, is_inside in divided(run, ranges) if is_inside)
 
 
 def _covering(runs: Sequence[Run], seq: int) -> Run | None:
-    """Return the run that contains `seq`. The runs must be ascending."""
+    """Return the message batch that contains `seq`. The batches must be ascending."""
     at = bisect_right(runs, seq, key=lambda run: run.first) - 1
     return runs[at] if at >= 0 and seq <= runs[at].last else None
 
@@ -298,7 +340,7 @@ class ExpiryScanner:
         return expired
 
     async def take_deep(self, now_ms: int) -> list[Run]:
-        """Remove and return one window of the expired messages that are only on disk."""
+        """Check the next range of messages that are only on disk, and remove and return the expired ones."""
         runs: list[Run] = []
         if 0 < self._pager.soonest <= now_ms:
             runs = await self._reader.expired(now_ms)

@@ -1,4 +1,4 @@
-"""Numbers published messages and tracks the changes that are waiting for a commit."""
+"""Assigns sequence numbers to published messages, and tracks the changes that are waiting for a commit."""
 
 from collections.abc import Sequence
 
@@ -15,13 +15,17 @@ _NOTHING_TAKEN = JournalPosition(0)
 
 
 class QueueWriter:
-    """Numbers new messages, and holds them and the references to drop until their commit."""
+    """Assigns sequence numbers to new messages, and keeps the messages until they are committed.
+
+    It also lists the stored bodies of acknowledged messages. The queue releases those bodies once the acknowledgements
+    are committed.
+    """
 
     def __init__(self, index: QueueIndex, stages: QueueStages, rates: QueueRates) -> None:
         self.next_seq = index.next_seq
         self.arrivals: list[Run] = []
         self.size_bytes = 0
-        """The size of `arrivals`."""
+        """Total size in bytes of the published messages that are waiting for their commit."""
         self.releases: list[tuple[Bodies, list[bytes]]] = []
         """Message store references to drop once their acknowledgement is durable."""
         self._index = index
@@ -31,7 +35,7 @@ class QueueWriter:
         self._settled_releases = 0
 
     def publish(self, arrivals: Sequence[Arrival]) -> list[Span]:
-        """See `BackingQueue`."""
+        """Assign sequence numbers to new messages, and return the assigned ranges in arrival order."""
         if not arrivals:
             return []
         first = self.next_seq
@@ -49,7 +53,7 @@ class QueueWriter:
         return [make_span((0, first, count))]
 
     def acknowledge(self, seqs: range, bodies: Bodies, released: list[bytes]) -> None:
-        """Remove messages from the index, and their references to persistent bodies once that is durable."""
+        """Remove messages from the index. Their references to persistent bodies are released once that is durable."""
         if isinstance(self._index, LoggedIndex):
             self._index.acknowledge(seqs, released)
         else:
@@ -58,7 +62,7 @@ class QueueWriter:
             self.releases.append((bodies, released))
 
     def take(self) -> Batch | None:
-        """See `BackingQueue`."""
+        """Return the unwritten changes, or None if there are none. See `BackingQueue`."""
         taken = self._index.take()
         if not (taken or self.arrivals or self.releases):
             return None
@@ -67,7 +71,11 @@ class QueueWriter:
         return tuple.__new__(Batch, ((taken or _NOTHING_TAKEN,), (arrivals,), (releases,)))
 
     def settle(self, batch: Batch) -> int:
-        """See `BackingQueue`."""
+        """Complete the commit of a batch of changes that has been written to disk; see `BackingQueue`.
+
+        The published messages in it become ready for delivery, and the stored bodies of the removed messages are
+        released.
+        """
         count = batch.arrivals[0] - self._settled_arrivals
         ready = self.make_ready(count) if count > 0 else 0
         if (count := batch.releases[0] - self._settled_releases) > 0:
@@ -79,7 +87,7 @@ class QueueWriter:
         return ready
 
     def make_ready(self, count: int) -> int:
-        """Move the first runs of `arrivals` to the stages, and return the number of their messages."""
+        """Make the first `count` batches of published messages ready for delivery, and return their message count."""
         runs = self.arrivals[:count]
         del self.arrivals[:count]
         self._settled_arrivals += count

@@ -16,31 +16,31 @@ def subtract(ranges: Sequence[range], others: Sequence[range]) -> Ranges:
     """Return the numbers of `ranges` that are not in `others`."""
     left: Ranges = []
     at = 0
-    for each in ranges:
-        start = each.start
-        while at < len(others) and others[at].start < each.stop:
+    for seqs in ranges:
+        start = seqs.start
+        while at < len(others) and others[at].start < seqs.stop:
             if others[at].start > start:
                 left.append(range(start, others[at].start))
             start = max(start, others[at].stop)
-            if start > each.stop:
+            if start > seqs.stop:
                 break
             at += 1
-        if start < each.stop:
-            left.append(range(start, each.stop))
+        if start < seqs.stop:
+            left.append(range(start, seqs.stop))
     return left
 
 
 def intersect(ranges: Sequence[range], others: Sequence[range]) -> Ranges:
-    """Return the numbers that are in both."""
+    """Return the sequence numbers that are in both `ranges` and `others`."""
     return subtract(ranges, subtract(ranges, others))
 
 
 def chunks(ranges: Iterable[range], size: int) -> Iterator[Ranges]:
-    """Split into consecutive parts of at most `size` numbers."""
+    """Split ranges of sequence numbers into consecutive groups of at most `size` numbers each."""
     chunk: Ranges = []
     remaining = size
-    for each in ranges:
-        rest = each
+    for seqs in ranges:
+        rest = seqs
         while rest:
             chunk.append(rest[:remaining])
             rest, remaining = rest[remaining:], remaining - len(chunk[-1])

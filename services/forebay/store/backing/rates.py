@@ -1,4 +1,4 @@
-"""Message rates of a queue, and the memory target derived from them."""
+"""Measures a queue's message rates, and derives from them how many messages to keep in memory."""
 
 from math import inf
 
@@ -8,7 +8,7 @@ HALF_LIFE = 5.0
 """Half-life of the moving averages, in seconds."""
 
 UPDATE_AFTER_PUBLISHES = 100
-"""The averages are also updated after this many published messages."""
+"""Number of published messages after which the averages are updated, in addition to the periodic updates."""
 
 
 class QueueRates:
@@ -19,7 +19,10 @@ class QueueRates:
         self._since = clock.monotonic()
         self._duration = inf
         self.arrived = 0
-        """Messages published since the last update. The next three counters cover the same period."""
+        """Number of messages published since the last call of `update`.
+
+        `left`, `fetched` and `acknowledged` cover the same period.
+        """
         self.left = 0
         self.fetched = 0
         self.acknowledged = 0
@@ -34,7 +37,7 @@ class QueueRates:
 
     @property
     def acks_grow_faster(self) -> bool:
-        """Whether the number of held messages grows faster than that of ready ones."""
+        """Whether the number of unacknowledged messages grows faster than the number of ready messages."""
         return self.ack_ingress - self.ack_egress > self.ingress - self.egress
 
     def set_duration(self, duration: float) -> None:
@@ -43,7 +46,7 @@ class QueueRates:
         self._update_target()
 
     def update(self) -> None:
-        """Update the averages and the target."""
+        """Update the average message rates, and recompute how many messages to keep in memory."""
         now = self._clock.monotonic()
         seconds = now - self._since
         if seconds <= 0:

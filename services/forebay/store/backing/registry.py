@@ -17,7 +17,7 @@ from forebay.store.backing.protocol import BackingQueue, Bodies
 from forebay.util.aliases import renamed
 
 GROUP = "forebay.backing_queues"
-"""Entry points of this group are `Opener`s."""
+"""Name of the Python entry point group in which packages register backing queue implementations."""
 BUILT_IN = "variable"
 
 
@@ -30,18 +30,24 @@ class QueueEnvironment:
     directory: str
     """The queue's own directory; created if missing."""
     bodies: Bodies
-    """Contents of persistent messages that are not embedded."""
+    """The message store for the contents of persistent messages, except those kept in the queue index."""
     transient_bodies: Bodies
-    """Contents of transient messages that are not embedded."""
+    """The storage for the bodies of transient messages, except those that are kept in the queue index."""
     clock: Clock
     checked: bool = False
-    """Check the invariants after every operation, for debugging."""
+    """Whether to check the invariants after every operation, for debugging."""
     open_index: Callable[[Disk, str], QueueIndex] = QueueIndex
-    """Opens the index in a directory, and blocks. Only a queue whose indexes are opened this way can be mirrored."""
+    """A blocking function that opens the queue index in a directory.
+
+    A queue implementation must open its indexes with this function, or the queue cannot be replicated to mirrors.
+    """
     preload: int | None = None
-    """Maximum number of messages to load while opening, if the store has too many queues for the usual number."""
+    """Maximum number of messages to read into memory when the queue is opened; None for the usual number.
+
+    A Store with many queues lowers it to save memory.
+    """
     level_order: Callable[[], LevelOrder] = field(default=lambda: LevelOrder.DROP_LOWEST)
-    """Returns the present order of the priority levels."""
+    """Function that returns the queue's current rule for choosing the priority level to deliver or drop from."""
 
 
 Opener = Callable[[QueueEnvironment], Coroutine[Any, Any, BackingQueue]]
@@ -50,7 +56,10 @@ Opener = Callable[[QueueEnvironment], Coroutine[Any, Any, BackingQueue]]
 
 @cache  # scanning the installed packages for every queue would delay the start of a large Store
 def opener(name: str) -> Opener:
-    """Return the implementation with this name. Raises `FieldError` if it is not installed."""
+    """Return the function that opens a queue with the backing queue implementation `name`.
+
+    Raises `FieldError` if it is not installed.
+    """
     known = entry_points(group=GROUP)
     if name not in known.names:
         names = ", ".join(sorted(known.names))
@@ -63,9 +72,10 @@ def opener(name: str) -> Opener:
 
 @renamed(site="environment")
 async def open_queue(name: str, environment: QueueEnvironment, max_priority: int = 0) -> BackingQueue:
-    """Open a queue. With priorities, each level from 0 to `max_priority` has its own subdirectory.
+    """Open a queue with the backing queue implementation called `name`.
 
-    Raises `FieldError` for an unknown implementation, and the errors of `QueueIndex`.
+    If `max_priority` is not 0, each priority from 0 to `max_priority` is stored in its own subdirectory. Raises
+    `FieldError` for an unknown implementation, and the errors of `QueueIndex`.
     """
     open_level = opener(name)
     if not max_priority:

@@ -1,4 +1,7 @@
-"""A run: a batch of messages with consecutive sequence numbers, stored as columns."""
+"""Defines `Run`, a batch of queue messages with consecutive sequence numbers.
+
+It stores one list for each message field, instead of one object for each message.
+"""
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
@@ -11,16 +14,16 @@ if TYPE_CHECKING:
     from array import array
 
 MAX_JOINED_MESSAGES = 512
-"""Adjacent runs are joined up to this length."""
+"""Maximum number of messages in a batch that is made by joining adjacent batches."""
 
 
 class Span(NamedTuple):
-    """Identifies consecutive messages of a queue."""
+    """A range of consecutive sequence numbers in one priority level of a queue."""
 
     level: int
     """Priority level; 0 in a queue without priorities."""
     first: int
-    """Sequence number of the first message, within its level."""
+    """Sequence number of the first message in the range. Each priority level is numbered separately."""
     count: int  # type: ignore[assignment]  # shadows tuple.count, which is not needed
 
 
@@ -36,30 +39,33 @@ class Arrival(NamedTuple):
     id: bytes
     """16-byte ID, which is also the content's key in the message store."""
     embedded: bool
-    """Whether the index holds the content.
+    """Whether the message's content is to be stored inside the queue index.
 
-    If not, the message store already has it, with a reference for this queue.
+    If not, the content has already been written to the message store, with a reference counted for this queue.
     """
     expiry: int = 0
-    """Unix milliseconds; 0 for never."""
+    """Time at which the message expires, in Unix milliseconds; 0 for never."""
     priority: int = 0
     persistent: bool = True
-    """Whether it survives a restart. If not, and if not embedded, it is in the transient message store."""
+    """Whether the message survives a restart of the Store.
+
+    A transient message's body is kept in the transient message store, unless it is embedded in the queue index.
+    """
 
 
 class Run:
-    """Consecutive messages of one queue. Runs are immutable and can be shared.
+    """An immutable batch of one queue's messages that have consecutive sequence numbers.
 
     Args:
-        ids: 16 bytes each.
+        ids: The ID of each message, 16 bytes long.
         sizes: Size of each content in bytes.
-        contents: None if they are paged out.
-        expiries: Unix milliseconds, 0 for never; None if all are 0.
+        contents: The serialized messages, or None if they are only on disk.
+        expiries: When each message expires, in Unix milliseconds, or 0 for never. None if no message expires.
         deliveries: Number of earlier deliveries of each message; None if all are 0.
         stored: One byte per message: 1 if the content is in the message store, 0 if it is embedded in the index. None
             if all are embedded.
-        filed: Whether the queue index has these messages.
-        counted: Whether the fetch that holds them counts as a delivery.
+        filed: Whether these messages have been added to the queue's on-disk index.
+        counted: For fetched messages, whether that fetch increases their delivery count.
     """
 
     __slots__ = (
@@ -109,7 +115,7 @@ class Run:
         self.size_bytes = sum(sizes)
         """Total size of the contents in bytes, in memory or not."""
         self.soonest = min(filter(None, expiries), default=0) if expiries else 0
-        """The earliest expiry; 0 for none."""
+        """The earliest expiry time among these messages, in Unix milliseconds; 0 if none of them expires."""
 
     def __len__(self) -> int:
         return len(self.ids)
@@ -130,11 +136,14 @@ class Run:
 
     @property
     def span(self) -> Span:
-        """The span that identifies these messages."""
+        """The priority level and sequence range of these messages, as a `Span`."""
         return make_span((self.level, self.first, len(self.ids)))
 
     def part(self, start: int, stop: int) -> "Run":
-        """Return the slice `start:stop`, or this run itself if the slice covers it."""
+        """Return the messages at the indexes `start:stop` as a batch.
+
+        If that is all of them, return this batch itself.
+        """
         if start <= 0 and stop >= len(self.ids):
             return self
         run = object.__new__(Run)  # The constructor's keywords would double the time.
@@ -158,7 +167,7 @@ class Run:
         return self.part(0, count), self.part(count, len(self.ids))
 
     def released(self) -> list[bytes]:
-        """Return the IDs of the contents that are in the message store."""
+        """Return the IDs of the messages whose contents are in the message store, not in the queue index."""
         return list(compress(self.ids, self.stored)) if self.stored else []
 
     def with_contents(self, contents: list[bytes] | None) -> "Run":
@@ -166,17 +175,20 @@ class Run:
         return self._changed(contents, self.deliveries, filed=self.filed, counted=self.counted, level=self.level)
 
     def with_deliveries(self, deliveries: "array[int] | None") -> "Run":
-        """Return a copy that is ready again, with these delivery counts."""
+        """Return a copy of this message batch for requeuing, with the given delivery counts."""
         return self._changed(self.contents, deliveries, filed=self.filed, counted=False, level=self.level)
 
     def held(self, *, counted: bool) -> "Run":
-        """Return the run as held by a fetch, which may count as a delivery."""
+        """Return this message batch with its `counted` flag set as given, for a batch that is being fetched.
+
+        The flag says whether the fetch increases the delivery count of the messages.
+        """
         if counted == self.counted:
             return self
         return self._changed(self.contents, self.deliveries, filed=self.filed, counted=counted, level=self.level)
 
     def in_index(self) -> "Run":
-        """Return a copy that is marked as indexed."""
+        """Return a copy of this message batch, flagged as having been added to the on-disk queue index."""
         return self._changed(self.contents, self.deliveries, filed=True, counted=self.counted, level=self.level)
 
     def at_level(self, level: int) -> "Run":
@@ -210,7 +222,7 @@ class Run:
 
 
 def joined(runs: Sequence[Run]) -> list[Run]:
-    """Join adjacent runs where possible. All contents must be in memory."""
+    """Join adjacent message batches where possible. All contents must be in memory."""
     if len(runs) < 2:
         return list(runs)
     groups: list[list[Run]] = []
@@ -262,7 +274,7 @@ def _join(runs: list[Run]) -> Run:
 
 
 def spans_of(runs: Iterable[Run]) -> list[Span]:
-    """Return the spans of these runs, merging adjacent ones."""
+    """Return the sequence ranges of these message batches, merging adjacent ranges."""
     spans: list[Span] = []
     for run in runs:
         last = spans[-1] if spans else None
@@ -274,5 +286,5 @@ def spans_of(runs: Iterable[Run]) -> list[Span]:
 
 
 def total(runs: Sequence[Run]) -> int:
-    """Return the number of messages in these runs."""
+    """Return the number of messages in these batches."""
     return sum(map(len, runs))

@@ -7,11 +7,14 @@ from collections.abc import Iterator, Sequence
 from forebay.store.backing.run import Run
 
 PIECE_MESSAGES = 32
-"""Taking from a run copies the rest of it, so a long run is first divided into pieces if only a few are taken."""
+"""Size of the pieces into which a long message batch is split when only a few of its messages are taken.
+
+Taking messages from a batch copies the rest of it.
+"""
 
 
 class RunQueue:
-    """Ascending, disjoint runs, with their total message count and size."""
+    """A deque of non-overlapping message batches in sequence order, with their total message count and size."""
 
     __slots__ = ("_runs", "count", "size_bytes")
 
@@ -28,7 +31,7 @@ class RunQueue:
 
     @property
     def runs(self) -> int:
-        """The number of runs."""
+        """The number of message batches."""
         return len(self._runs)
 
     @property
@@ -42,19 +45,19 @@ class RunQueue:
         return self._runs[-1].last
 
     def append(self, run: Run) -> None:
-        """Add a run at the tail."""
+        """Add a message batch at the tail."""
         self._runs.append(run)
         self.count += len(run.ids)
         self.size_bytes += run.size_bytes
 
     def prepend(self, run: Run) -> None:
-        """Add a run at the head."""
+        """Add a message batch at the head."""
         self._runs.appendleft(run)
         self.count += len(run.ids)
         self.size_bytes += run.size_bytes
 
     def insert(self, run: Run) -> None:
-        """Insert a run in sequence order."""
+        """Insert a message batch in sequence order."""
         if not self._runs or run.first > self._runs[-1].last:
             self.append(run)
         elif run.last < self._runs[0].first:
@@ -65,21 +68,24 @@ class RunQueue:
             self.size_bytes += run.size_bytes
 
     def pop_first(self) -> Run:
-        """Remove and return the first run."""
+        """Remove and return the first message batch."""
         run = self._runs.popleft()
         self.count -= len(run.ids)
         self.size_bytes -= run.size_bytes
         return run
 
     def pop_last(self) -> Run:
-        """Remove and return the last run."""
+        """Remove and return the last message batch."""
         run = self._runs.pop()
         self.count -= len(run.ids)
         self.size_bytes -= run.size_bytes
         return run
 
     def take(self, count: int, max_bytes: int) -> list[Run]:
-        """Remove and return messages from the head within the limits. The first may exceed `max_bytes`."""
+        """Remove and return messages from the head of the queue, up to `count` messages and `max_bytes` bytes.
+
+        The first message is returned even if it is larger than `max_bytes`.
+        """
         taken: list[Run] = []
         runs = self._runs
         while runs and count > 0:
@@ -104,7 +110,7 @@ class RunQueue:
         return taken
 
     def take_last(self, count: int) -> Run:
-        """Remove and return up to `count` messages from the end of the last run."""
+        """Remove and return up to `count` messages from the end of the last batch."""
         run = self.pop_last()
         if len(run) > count:
             rest, run = run.split(len(run) - count)
@@ -165,12 +171,12 @@ class RunQueue:
         return taken
 
     def soonest(self) -> int:
-        """Return the earliest expiry; 0 for none."""
+        """Return the earliest expiry time among the messages, in Unix milliseconds; 0 if none expires."""
         return min((run.soonest for run in self._runs if run.soonest), default=0)
 
 
 def count_fitting(run: Run, count: int, max_bytes: int) -> int:
-    """Return how many leading messages of a run fit within the limits."""
+    """Return how many messages from the start of a batch fit within `count` messages and `max_bytes` bytes."""
     if run.size_bytes <= max_bytes:
         return min(len(run.ids), count)
     found = 0
@@ -183,7 +189,7 @@ def count_fitting(run: Run, count: int, max_bytes: int) -> int:
 
 
 def divided(run: Run, ranges: Sequence[range]) -> Iterator[tuple[Run, bool]]:
-    """Yield the parts of a run, each with whether it lies in one of some ascending ranges."""
+    """Split a message batch at the bounds of ascending `ranges`. Yield each part with whether it lies in a range."""
     done = 0
     for at in range(bisect_right(ranges, run.first, key=lambda seqs: seqs.stop), len(ranges)):
         start = max(done, ranges[at].start - run.first)
@@ -199,7 +205,7 @@ def divided(run: Run, ranges: Sequence[range]) -> Iterator[tuple[Run, bool]]:
 
 
 def _split_expired(run: Run, now: int, taken: list[Run], remaining: list[Run]) -> None:
-    """Append a run's expired parts to `taken` and the others to `remaining`."""
+    """Append a message batch's expired parts to `taken`, and its other parts to `remaining`."""
     start = 0
     expired = [0 < expiry <= now for expiry in run.expiries or ()]
     for stop in range(1, len(expired) + 1):

@@ -1,4 +1,7 @@
-"""The disk of a temporary queue: its index stays in memory until messages are paged out, and is never synced."""
+"""File storage for the index of a temporary queue.
+
+Each file stays in memory until it outgrows `MAX_MEMORY_BYTES`. The files are never synced.
+"""
 
 import weakref
 from collections.abc import Sequence
@@ -22,11 +25,11 @@ class ScratchFile:
         self._lock = Lock()
         self._content = b""
         self._path = ""
-        """The name on the real disk, once it is there."""
+        """The file's path on the real disk, or empty while the file is in memory."""
         self._size = 0
 
     def append(self, buffers: Sequence[Buffer]) -> int:
-        """See `File`."""
+        """Append all buffers and return their start offset. See `File`."""
         with self._lock:
             start, size = self._size, sum(map(len, buffers))
             if self._path:
@@ -53,11 +56,11 @@ class ScratchFile:
         self._path, self._content = path, b""
 
     def copy_from(self, source: File, size: int, offset: int) -> int:
-        """See `File`."""
+        """Like `append`, but copy `size` bytes from another file."""
         return self.append([source.pread(size, offset)])
 
     def pread(self, size: int, offset: int) -> bytes:
-        """See `File`."""
+        """Read `size` bytes at `offset`, or fewer at the end of the file."""
         with self._lock:
             if not self._path:
                 return self._content[offset : offset + size]
@@ -65,7 +68,7 @@ class ScratchFile:
             return file.pread(size, offset)
 
     def pread_into(self, buffer: memoryview, offset: int, *, wait: bool) -> int | None:
-        """See `File`."""
+        """Fill a buffer and return the byte count, which is smaller only at the end of the file. See `File`."""
         if self._path and not wait:
             return None
         data = self.pread(len(buffer), offset)
@@ -73,11 +76,11 @@ class ScratchFile:
         return len(data)
 
     def size(self) -> int:
-        """See `File`."""
+        """Return the file size in bytes."""
         return self._size
 
     def truncate(self, size: int) -> None:
-        """See `File`."""
+        """Truncate the file to `size` bytes."""
         with self._lock:
             if self._path:
                 with closing(self._disk.open(self._path)) as file:
@@ -99,38 +102,38 @@ class ScratchDisk:
         self._files: dict[str, ScratchFile] = {}
 
     def create(self, name: str) -> File:
-        """See `Disk`."""
+        """Create an empty file. See `Disk`."""
         if name in self._files:
             raise FileExistsError(name)
         return self._files.setdefault(name, ScratchFile(self._disk, name))
 
     def open(self, name: str) -> ScratchFile:
-        """See `Disk`."""
+        """Open an existing file for reading and appending. See `Disk`."""
         if (file := self._files.get(name)) is None:
             raise FileNotFoundError(name)
         return file
 
     def names(self, folder: str = "") -> list[str]:
-        """See `Disk`."""
+        """Return the sorted base names in a directory, or an empty list if it does not exist."""
         prefix = folder and f"{folder}/"
         return sorted({name[len(prefix) :].partition("/")[0] for name in list(self._files) if name.startswith(prefix)})
 
     def exists(self, name: str) -> bool:
-        """See `Disk`."""
+        """Return whether a file or directory exists."""
         return name in self._files or bool(self.names(name))
 
     def rename(self, old: str, new: str) -> None:
-        """See `Disk`."""
+        """Rename a file, replacing any existing target. See `Disk`."""
         self._files[new] = file = self.open(old)
         file.name = new
         del self._files[old]
 
     def unlink(self, name: str) -> None:
-        """See `Disk`."""
+        """Remove a file."""
         del self._files[self.open(name).name]
 
     def free_bytes(self) -> int:
-        """See `Disk`."""
+        """Return the available space in bytes."""
         return self._disk.free_bytes()
 
     def make_folder(self, name: str) -> None:

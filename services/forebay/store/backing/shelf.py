@@ -1,4 +1,7 @@
-"""Tracks fetched messages that exist only on disk, for a reader that remembers their positions itself."""
+"""Keeps fetched messages of a queue on disk, without tracking each one in memory.
+
+The code that fetched them remembers their positions, and reads or removes them by position.
+"""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import compress
@@ -14,13 +17,20 @@ from forebay.store.backing.queue_writer import QueueWriter
 from forebay.store.backing.run import Run
 
 ID_BYTES = 150
-"""Estimated memory of the ID of a content that is in the message store."""
+"""Estimated bytes of memory for the message store ID of one fetched message that is kept only on disk."""
 SPARSE = 8
-"""Messages are read individually if a range has more than this many positions for each requested one."""
+"""Threshold for reading requested messages one by one, instead of reading their whole range.
+
+They are read one by one if the range holds more than this many stored messages for each requested one.
+"""
 
 
 class Shelf:
-    """For persistent messages in a queue that never requeues. After a restart they are ready again."""
+    """Keeps fetched messages of a queue on disk, without tracking each one in memory.
+
+    The code that fetched them remembers their positions, and reads or removes them by position. The messages must be
+    persistent, and their queue must never requeue. After a restart, they are back in the queue as ready messages.
+    """
 
     __slots__ = (
         "_bodies",
@@ -54,15 +64,18 @@ class Shelf:
         self._on_unreadable = on_unreadable
         self._ids: dict[int, bytes] = {}
         self._unidentified: set[int] = set()
-        """The blocks of `LOAD_MESSAGES` positions that may have messages whose IDs are missing from `_ids`."""
+        """The blocks of queue positions whose message IDs must be loaded before messages can be removed.
+
+        Each block covers `LOAD_MESSAGES` positions, and is given by its number.
+        """
 
     @property
     def memory_bytes(self) -> int:
-        """Estimated memory."""
+        """Estimated bytes of memory for the message IDs that this object keeps for fetched messages on disk."""
         return ID_BYTES * len(self._ids)
 
     def add(self, run: Run) -> None:
-        """Take over a run that has just been fetched."""
+        """Stop tracking a just-fetched batch as unacknowledged messages in memory, and keep it only on disk."""
         self._held.take(run.span)
         self.count += len(run.ids)
         self.size_bytes += run.size_bytes
@@ -73,18 +86,25 @@ class Shelf:
         self._ids.update(compress(zip(run.seqs, run.ids, strict=True), run.stored or ()))
 
     def stored(self, within: range) -> list[range]:
-        """Return the positions that still have a message, for a range without ready ones."""
+        """Return the positions within a range at which a fetched message is still kept on disk.
+
+        The range must not include messages that have yet to be fetched.
+        """
         return list(self._held.without(self._index.holding(within)))
 
     def add_unread(self, within: range, count: int, size_bytes: int) -> None:
-        """Take over messages that the queue has handed over, and whose sizes the reader knows."""
+        """Start tracking the messages in a range of positions as fetched, without reading them from disk.
+
+        The queue must already have removed them from its ready messages. `count` and `size_bytes` are their number and
+        total size.
+        """
         self.count += count
         self.size_bytes += size_bytes
         blocks = range(within.start // LOAD_MESSAGES, (within.stop - 1) // LOAD_MESSAGES + 1)
-        self._unidentified.update(each for each in blocks if self._index.may_have_stored(_block(each)))
+        self._unidentified.update(block for block in blocks if self._index.may_have_stored(_block(block)))
 
     async def add_first(self, positions: Sequence[int], max_bytes: int) -> tuple[list[Run], int]:
-        """Like `add_unread`, but read as many of these ascending positions as fit, and drop the unreadable ones.
+        """Read and add as many messages at these ascending positions as fit in `max_bytes`. Drop unreadable ones.
 
         Returns the messages, and the position from which to continue.
         """
@@ -106,12 +126,15 @@ class Shelf:
         return loaded, far[0].first if far else cover.stop
 
     def unidentified(self, positions: Iterable[int]) -> range | None:
-        """Return a range that needs `identify` before these messages can be removed."""
-        blocks = (each // LOAD_MESSAGES for each in positions) if self._unidentified else ()
-        return next((_block(each) for each in blocks if each in self._unidentified), None)
+        """Return a block of positions whose message IDs must be loaded before these messages can be removed.
+
+        Pass it to `identify`. Return None if nothing has to be loaded.
+        """
+        blocks = (position // LOAD_MESSAGES for position in positions) if self._unidentified else ()
+        return next((_block(block) for block in blocks if block in self._unidentified), None)
 
     async def identify(self, block: range) -> None:
-        """Read the IDs with which `remove` releases the contents in the message store."""
+        """Load the message IDs of a block of positions, which `remove` needs to release their stored contents."""
         for run in await self._loader.read_range(block):
             for seqs in self.stored(run.seqs) if run.stored else ():
                 self._note_ids(run.part(seqs.start - run.first, seqs.stop - run.first))
@@ -124,11 +147,11 @@ class Shelf:
         return await self._loader.contents([batch_to_run(batch) for batch in batches])
 
     def remove(self, positions: Sequence[int], size_bytes: int) -> None:
-        """Acknowledge messages of this total size, oldest first."""
+        """Acknowledge the on-disk messages at these positions, oldest first. `size_bytes` is their total size."""
         self.count -= len(positions)
         self.size_bytes -= size_bytes
         for seqs in ranges(sorted(positions)):
-            released = [self._ids.pop(each) for each in seqs if each in self._ids] if self._ids else []
+            released = [self._ids.pop(seq) for seq in seqs if seq in self._ids] if self._ids else []
             self._writer.acknowledge(seqs, self._bodies, released)
 
 

@@ -1,9 +1,15 @@
-"""The five stages that hold a queue's ready messages: publish -> q1 -> q2 -> delta -> q3 -> q4 -> fetch.
+"""Divides a queue's ready messages into five stages, by how much of each message is in memory.
 
-The design and its terms follow RabbitMQ's variable queue. q1 and q4 hold alphas, which are fully in memory. q2 and q3
-hold betas and gammas: sequence number, size and expiry are in memory and the content is on disk, and for a gamma the
-metadata is in the index too. Delta is only on disk. Sequence numbers increase from q4 to q1. Messages move as far
-toward q4 as they can, so a short queue uses only q4.
+Messages flow in this order: publish -> q1 -> q2 -> delta -> q3 -> q4 -> fetch. The design and its terms follow
+RabbitMQ's variable queue:
+
+- q1 and q4 hold messages that are fully in memory (alphas).
+- q2 and q3 hold messages whose content is on disk, while their sequence number, size and expiry are in memory (betas).
+  If that metadata is in the on-disk index too, the message is called a gamma.
+- delta holds messages that are only on disk.
+
+The oldest messages are in q4, and the newest in q1. Messages move as far toward q4 as they can, so a short queue uses
+only q4.
 """
 
 from collections.abc import Callable
@@ -19,32 +25,38 @@ class Pager(Protocol):
     """Moves messages out of memory."""
 
     def page_out(self, run: Run) -> Run:
-        """Make sure that the contents are on disk, and return the run without them."""
+        """Make sure that a message batch's contents are on disk, and return the batch without them."""
         ...
 
     def ensure_indexed(self, run: Run) -> None:
-        """Make sure that the index has these messages and their expiries, so that they can move to delta."""
+        """Make sure that these messages and their expiry times are in the on-disk queue index.
+
+        Their metadata can then be dropped from memory.
+        """
         ...
 
 
 @dataclass(slots=True)
 class Delta:
-    """The part of a queue that is only on disk: every message in a sequence range, except held ones."""
+    """The part of a queue that is only on disk: every message in a sequence range, except unacknowledged ones."""
 
     start: int = 0
     stop: int = 0
-    """End of the range, exclusive."""
+    """The sequence number just after the queue's on-disk range of messages."""
     count: int = 0
     size_bytes: int = 0
     insertions: int = 0
-    """Number of additions before the end of the range. A read that overlaps one may have missed messages."""
+    """Number of times that messages were inserted into this on-disk range other than at its end.
+
+    If the number changes during a read from disk, that read may have missed messages.
+    """
 
     def __len__(self) -> int:
         return self.count
 
     @property
     def seqs(self) -> range:
-        """The range of sequence numbers."""
+        """The range of sequence numbers that the queue's on-disk part covers."""
         return range(self.start, self.stop)
 
     def add(self, first: int, count: int, size_bytes: int) -> None:
@@ -62,7 +74,7 @@ class Delta:
 
 
 class QueueStages:
-    """The five stages of a queue, kept in sequence order."""
+    """The five paging stages of a queue's ready messages, from fully in memory to only on disk, in sequence order."""
 
     def __init__(self, pager: Pager) -> None:
         self.q1 = RunQueue()
@@ -73,7 +85,7 @@ class QueueStages:
         self.warmed = -1
         """Highest sequence number that was loaded for the next fetch. Messages up to it are not paged out again."""
         self.soonest = 0
-        """Lower bound on the earliest expiry outside delta; 0 for none."""
+        """Lower bound on the earliest expiry of the messages outside delta (the on-disk stage); 0 for none."""
         self._pager = pager
 
     def __len__(self) -> int:
@@ -96,16 +108,16 @@ class QueueStages:
 
     @property
     def head(self) -> Run | None:
-        """The first run."""
+        """The first batch of messages in the queue."""
         return next(iter(self.q4), None) or next(iter(self.q3), None)
 
     def track_expiry(self, run: Run) -> None:
-        """Update `soonest` for a run that is about to enter q1 to q4."""
+        """Update the earliest known expiry, `soonest`, for a batch that is about to enter an in-memory stage."""
         if run.soonest and (not self.soonest or run.soonest < self.soonest):
             self.soonest = run.soonest
 
     def refresh_soonest(self) -> None:
-        """Recompute `soonest`."""
+        """Recompute `soonest`, the earliest expiry among the messages in the in-memory stages."""
         times = (queue.soonest() for queue in (self.q4, self.q3, self.q2, self.q1) if queue.count)
         self.soonest = min(filter(None, times), default=0)
 
@@ -133,9 +145,10 @@ class QueueStages:
             self._place_last(run, self.q3)
 
     def take_each(self, take: Callable[[RunQueue], list[Run]]) -> list[Run]:
-        """Return what a function removes from each stage but delta.
+        """Call `take` on each of the queue's in-memory stages, and return the messages that it removes.
 
-        q3 must not be empty while delta has messages, so its last one may stay until the next refill.
+        As an exception, the last message of the stage q3 is put back while the queue has messages that are only on
+        disk. The paging logic requires that q3 is not empty then.
         """
         first, middle = take(self.q4), take(self.q3)
         if self.delta.count and middle and not self.q3.count:
@@ -146,14 +159,15 @@ class QueueStages:
         return [*first, *middle, *take(self.q2), *take(self.q1)]
 
     def to_delta(self, run: Run) -> None:
-        """Move messages out of memory entirely."""
+        """Move a batch of messages to the on-disk stage (delta), so that not even its metadata is in memory."""
         self._pager.ensure_indexed(run)
         self.delta.add(run.first, len(run), run.size_bytes)
 
     def move_up(self) -> None:
-        """Advance messages into stages that have become empty.
+        """Move messages forward into paging stages that have become empty, which are closer to delivery.
 
-        q3 must not be empty while delta has messages, so the last message of q4 moves back to q3 if necessary.
+        The stage q3, which keeps only metadata in memory, must not be empty while the queue has messages that are only
+        on disk. If it is, the last message of the delivery stage q4 is paged out into q3.
         """
         if self.delta.count and not self.q3.count and self.q4.count:
             self.q3.prepend(self._pager.page_out(self.q4.take_last(1)))
@@ -165,7 +179,11 @@ class QueueStages:
                 self.q4.append(self.q1.pop_first())
 
     def alphas_to_betas(self, count: int) -> int:
-        """Page out up to `count` contents, those to be fetched first going last. Return the unused count."""
+        """Move the contents of up to `count` messages to disk, keeping only their metadata in memory.
+
+        Messages that were just loaded for the next fetch stay in memory. Return `count` minus the number of messages
+        moved.
+        """
         target = self.q2 if self.delta.count else self.q3
         while count > 0 and self.q1.count:
             run = self._pop_up_to(self.q1, count)
@@ -178,7 +196,10 @@ class QueueStages:
         return max(count, 0)
 
     def betas_to_delta(self, count: int, keep: int) -> None:
-        """Move up to `count` messages to delta: from the tail of q3, leaving `keep`, then from the head of q2."""
+        """Drop the metadata of up to `count` paged-out messages from memory, so that they are only on disk.
+
+        They come from the tail of the stage q3, leaving `keep` there, and then from the head of q2.
+        """
         while count > 0 and self.q3.count > keep:
             run = self.q3.take_last(min(count, self.q3.count - keep))
             self.to_delta(run)
@@ -211,7 +232,10 @@ class QueueStages:
         return f"<Stages delta {delta} {stages}>"
 
     def _place_first(self, run: Run) -> None:
-        """Insert a run that precedes q3, or any run if q3 is empty."""
+        """Insert a message batch near the head of the queue, ahead of the paged-out messages in stage q3.
+
+        The batch must precede all messages in q3, if there are any.
+        """
         if run.contents is not None:
             self.q4.insert(run)
             return
@@ -220,7 +244,11 @@ class QueueStages:
         self.q3.prepend(run)
 
     def _place_last(self, run: Run, before: RunQueue) -> None:
-        """Insert a run that follows delta (or q3 if delta is empty) into `before`, which holds betas, or into q1."""
+        """Insert a message batch, in sequence order, into one of the two paging stages at the queue's tail.
+
+        These stages are `before`, whose messages have their contents on disk, and then q1, whose messages are fully in
+        memory.
+        """
         if before.count and run.first < before.last:
             before.insert(self._pager.page_out(run))
         elif run.contents is not None:

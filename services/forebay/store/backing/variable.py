@@ -9,7 +9,7 @@ from forebay.util.aliases import renamed
 
 @renamed(site="environment")
 async def open_variable(environment: QueueEnvironment) -> VariableQueue:
-    """Open a `VariableQueue` in the site's directory."""
+    """Open a `VariableQueue` in the environment's directory."""
     loop = asyncio.get_running_loop()
     index = await loop.run_in_executor(None, environment.open_index, environment.disk, environment.directory)
     return await VariableQueue.open(

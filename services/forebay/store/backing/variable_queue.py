@@ -1,8 +1,10 @@
-"""The built-in backing queue: keeps messages in memory up to a target and pages the rest out to disk.
+"""The built-in backing queue, which keeps some messages in memory and pages the rest out to disk.
 
-- A requeued message returns to the place of its sequence number, so it precedes all later ones.
-- `fetch`, `drop` and `expire` only hold messages. They stay stored until `ack`, so the caller can dead-letter them.
-- A message whose content cannot be read is removed, reported to the index and counted, or it would block the queue.
+- A requeued message returns to its original position, ahead of all messages that were published after it.
+- `fetch`, `drop` and `expire` do not delete the messages that they return. Only `ack` does, so the caller can
+  dead-letter them first.
+- A message whose content cannot be read would block the queue. It is therefore removed, reported to the index as
+  damaged, and counted.
 """
 
 from array import array
@@ -32,21 +34,25 @@ from forebay.store.errors import BrokenQueueError
 log = structlog.stdlib.get_logger(__name__)
 
 MAX_UNSAVED_BYTES_WHILE_PAGING = 4 << 20
-"""Under memory pressure, a checkpoint is due once the index buffers this much."""
+"""Bytes of unsaved index entries at which a queue that is short of memory requests a checkpoint.
+
+The checkpoint saves those entries to disk, which frees their memory.
+"""
 
 READ_AHEAD_THRESHOLD = 1024
-"""More messages should be loaded once q4 has fewer than this."""
+"""Number of messages ready in memory (in q4) below which more should be loaded from disk."""
 
 SHRUNK_HEAD = 2
-"""Paged-out messages whose metadata `shrink` leaves in memory."""
+"""Number of paged-out messages at the head of the queue whose metadata `shrink` leaves in memory."""
 
 _ALL = 1 << 62
 
 
 class VariableQueue:
-    """A single-level `BackingQueue` over an index and two message stores. Create it with `open`.
+    """The built-in `BackingQueue`, for a queue without priorities or for one priority level. Create it with `open`.
 
-    `bodies` and `transient` store persistent and transient contents. If `checked`, `check` runs after each operation.
+    `index` records the messages and their order. `bodies` is the message store for persistent messages, and `transient`
+    the one for transient messages. With `checked`, the queue verifies its invariants after each operation.
     """
 
     def __init__(
@@ -71,7 +77,10 @@ class VariableQueue:
         self.lost = 0
         """Number of messages found damaged since the queue was opened."""
         self._lost_entries = 0
-        """Those of `lost` that the index has also counted."""
+        """Number of unreadable messages that both `lost` and the queue index's damage statistics include.
+
+        It is subtracted from their sum, so that no message is counted twice.
+        """
         self._shrinking = False
 
     @classmethod
@@ -85,7 +94,10 @@ class VariableQueue:
         checked: bool = False,
         preload: int | None = None,
     ) -> "VariableQueue":
-        """Recover a queue from its index. `preload` limits the messages that are loaded at once."""
+        """Create a queue with the messages that `index` has recovered from disk.
+
+        `preload` limits the number of messages that are read into memory while the queue opens.
+        """
         queue = cls(index, bodies, transient, clock, checked=checked)
         first, count = index.low_seq, len(index)
         if count:
@@ -103,30 +115,40 @@ class VariableQueue:
 
     # Publishing
     def publish(self, arrivals: Sequence[Arrival]) -> list[Span]:
-        """See `BackingQueue`."""
+        """Assign sequence numbers to new messages, and return the assigned ranges in arrival order."""
         return self._writer.publish(arrivals)
 
     def take(self) -> Batch | None:
-        """See `BackingQueue`."""
+        """Return the unwritten changes, or None if there are none. See `BackingQueue`."""
         return self._writer.take()
 
     def write(self, batch: Batch, *, sync: bool = True) -> None:
-        """See `BackingQueue`."""
+        """Write the queue changes that `take` returned to disk, with an fsync if `sync` is set. See `BackingQueue`."""
         self._index.write(batch.taken[0], sync=sync)
 
     def settle(self, batch: Batch) -> int:
-        """See `BackingQueue`."""
+        """Complete the commit of a batch of changes that `write` has written; see `BackingQueue`.
+
+        The published messages in it become ready for delivery, and the stored bodies of the removed messages are
+        released.
+        """
         ready = self._writer.settle(batch)
         self._after_operation()
         return ready
 
     def make_ready(self) -> None:
-        """Make the published messages ready without a commit. They must all be transient and embedded."""
+        """Make the published messages ready without a commit.
+
+        All must be transient, and none may have its body in the message store.
+        """
         self._writer.make_ready(len(self._writer.arrivals))
         self._after_operation()
 
     def count_passed(self, count: int) -> None:
-        """Include messages in the rates that went straight to a consumer, which does not acknowledge them."""
+        """Count `count` messages in the queue's rates, although they were never stored in the queue.
+
+        Such messages go straight from the publisher to a consumer that does not acknowledge.
+        """
         rates = self._rates
         rates.arrived += count
         rates.left += count
@@ -135,22 +157,25 @@ class VariableQueue:
 
     @property
     def unsynced(self) -> bool:
-        """See `BackingQueue`."""
+        """Whether there are writes that have not been synced."""
         return self._index.unsynced
 
     def sync(self) -> None:
-        """See `BackingQueue`."""
+        """Make all writes durable. See `BackingQueue`."""
         self._index.write(JournalPosition(0))
 
     # Delivery
     def fetch(self, count: int, octets: int, *, counted: bool = True) -> list[Run]:
-        """See `BackingQueue`."""
+        """Return messages from the head of the queue, with their contents, and mark them as unacknowledged.
+
+        The limits are `count` messages and `octets` bytes, but the first message may exceed `octets`.
+        """
         return self._hold(self._stages.q4.take(count, octets), counted=counted)
 
     def _hold(self, ready: list[Run], *, counted: bool = False) -> list[Run]:
         runs = []
-        for each in ready:
-            run = each.held(counted=counted)
+        for original in ready:
+            run = original.held(counted=counted)
             if counted:
                 count_delivery(self._index, run)
             self._pending.add(run)
@@ -163,12 +188,12 @@ class VariableQueue:
 
     @property
     def cold(self) -> bool:
-        """See `BackingQueue`."""
+        """Whether the head message is paged out, so that `warm` must be awaited before `fetch`."""
         return not self._stages.q4.count and self._stages.q3.count > 0
 
     @property
     def cooling(self) -> bool:
-        """See `BackingQueue`."""
+        """Whether the messages in memory will soon run out, so that `warm` should load more. See `BackingQueue`."""
         q3 = self._stages.q3
         if not q3.count:
             return False
@@ -180,12 +205,12 @@ class VariableQueue:
         return not q4.count or next(iter(q3)).sizes[0] <= load_bytes
 
     async def warm(self) -> None:
-        """See `BackingQueue`."""
+        """Load contents from disk for the next `fetch`. See `BackingQueue`."""
         await self._reader.warm()
         self._after_operation()
 
     def ack(self, spans: Sequence[Span]) -> None:
-        """See `BackingQueue`."""
+        """Acknowledge fetched messages, which removes them. See `BackingQueue`."""
         if len(spans) > 1:
             self._pending.check(spans[1:])  # An unknown one must change nothing.
         for span in spans:
@@ -193,7 +218,10 @@ class VariableQueue:
         self._after_operation()
 
     def _remove(self, runs: list[Run]) -> None:
-        """Acknowledge consecutive messages in the index and schedule the release of their contents."""
+        """Remove consecutive messages from the queue index, as acknowledged.
+
+        Their bodies in the message stores are released at the next commit.
+        """
         count = 0
         filed = False
         released: list[bytes] = []
@@ -210,7 +238,7 @@ class VariableQueue:
         self._rates.acknowledged += count
 
     def requeue(self, spans: Sequence[Span]) -> None:
-        """See `BackingQueue`."""
+        """Return unacknowledged messages to their original positions. See `BackingQueue`."""
         self.held(spans[1:])
         for span in spans:
             for run in self._pending.take(span):
@@ -219,14 +247,17 @@ class VariableQueue:
         self._after_operation()
 
     def set_deliveries(self, span: Span, times: int, *, on_disk_only: bool) -> None:
-        """See `protocol.set_deliveries`."""
+        """Replace the delivery count of unacknowledged messages; see `protocol.set_deliveries`."""
         for run in self._pending.take(span):
             if run.filed:
                 self._index.deliver(run.seqs, times)
             self._pending.add(run if on_disk_only else run.with_deliveries(array("H", (times,)) * len(run)))
 
     def resume_delivery(self, seq: int, earlier: int) -> None:
-        """See `Level`."""
+        """Record a new delivery of the unacknowledged message `seq`.
+
+        `earlier` is the number of times that it was delivered before.
+        """
         (message,) = self._pending.take(Span(0, seq, 1))
         message = message.with_deliveries(array("H", (earlier,))).held(counted=True)
         count_delivery(self._index, message)
@@ -234,39 +265,51 @@ class VariableQueue:
 
     @property
     def damage(self) -> QueueDamage:
-        """See `protocol.get_damage`."""
+        """The messages and index parts found missing or damaged since the queue was opened."""
         messages = self.lost - self._lost_entries + self._index.stats.damaged
         return QueueDamage(messages, self._index.report.damaged + self._index.incomplete)
 
     def held(self, spans: Sequence[Span]) -> list[Run]:
-        """See `BackingQueue`."""
+        """Return the unacknowledged messages in these ranges, possibly without contents. See `BackingQueue`."""
         return [run for span in spans for run in self._pending.find(span)]
 
     def all_held(self) -> list[Run]:
-        """Return the held messages that are not parked, possibly without contents."""
+        """Return the unacknowledged messages, possibly without contents.
+
+        Omit those that are kept only on disk (parked).
+        """
         return list(self._pending)
 
     def is_held(self, seq: int) -> bool:
-        """Return whether a message is held, parked or not."""
+        """Return whether a message is fetched but unacknowledged, whether it is tracked in memory or only on disk."""
         return any(self._pending.overlapping(range(seq, seq + 1)))
 
     def park(self, span: Span) -> None:
-        """Free the memory of held messages. They cannot be settled before `unpark`."""
+        """Keep unacknowledged messages only on disk, to free memory.
+
+        They cannot be acked or requeued before `unpark`.
+        """
         for run in self._pending.park(span):
             self._pager.file(run)
         self._after_operation()
 
     async def read_parked(self, wanted: Sequence[range]) -> list[list[Run]]:
-        """Return the readable messages of each parked range, for `unpark`."""
+        """Read ranges of unacknowledged messages that are kept only on disk, for `unpark`. Omit unreadable ones."""
         return await self._loader.read_ranges(wanted)
 
     def unpark(self, seqs: range, size_bytes: int, runs: Sequence[Run]) -> None:
-        """See `HeldMessages.unpark`."""
+        """Bring unacknowledged messages that `park` left only on disk back into memory, to be acked or requeued.
+
+        See `HeldMessages.unpark`.
+        """
         self._pending.unpark(seqs, size_bytes, runs)
         self._after_operation()
 
     def fetch_parked(self, runs: Sequence[Run], *, counted: bool) -> list[Run]:
-        """Like `fetch`, for parked messages of which the caller has the runs."""
+        """Return messages that `park` left only on disk for delivery, like `fetch`.
+
+        The caller has already read them.
+        """
         held = [run.held(counted=counted) for run in runs]
         for run in held:
             self._pending.unpark(run.seqs, run.size_bytes, (run,))
@@ -276,7 +319,11 @@ class VariableQueue:
         return held
 
     async def hand_over(self) -> range:
-        """Give up all ready messages unread, and return their range. The caller must add each to the `shelf`."""
+        """Take all ready messages from the queue without reading them, and return their sequence range.
+
+        The messages stay on disk. The caller must register each of them with `shelf`, the object that tracks fetched
+        messages on disk.
+        """
         first = await self._reader.forget_ready()
         arriving = self._writer.arrivals
         end = arriving[0].first if arriving else self.next_seq
@@ -285,7 +332,11 @@ class VariableQueue:
 
     # Overflow, expiry and purge
     def drop(self, count: int) -> list[Run]:
-        """See `BackingQueue`."""
+        """Take up to `count` messages that a length limit should drop, and return them, possibly without contents.
+
+        They are the oldest ones. With priorities, the queue's `LevelOrder` chooses the level. They stay unacknowledged
+        until `ack` or `requeue`.
+        """
         stages, dropped = self._stages, []
         while count > 0 and len(stages):
             free = stages.q3.count - (1 if stages.delta.count else 0)
@@ -298,22 +349,28 @@ class VariableQueue:
         return self._hold(dropped)
 
     async def warm_victims(self) -> None:
-        """See `BackingQueue`."""
+        """Load from disk the messages that the next call of `drop` will take from the queue."""
         await self._reader.refill()
         self._after_operation()
 
     async def hold(self, wanted: Sequence[range]) -> list[Run]:
-        """See `Level`."""
+        """Mark ready messages in these ascending ranges as unacknowledged, and return them. See `Level`."""
         await self._reader.refill()
         return self._hold(await self._reader.extract(wanted))
 
     def expire(self, now_ms: int) -> list[Run]:
-        """See `BackingQueue`."""
+        """Take and return the expired ready messages whose metadata is in memory, possibly without contents.
+
+        They stay unacknowledged until `ack` or `requeue`.
+        """
         expired = self._expiry.take(now_ms)
         return self._hold(expired) if expired else []
 
     async def expire_deep(self, now_ms: int) -> list[Run]:
-        """See `BackingQueue`."""
+        """Take and return expired ready messages that are only on disk.
+
+        They stay unacknowledged until `ack` or `requeue`. See `BackingQueue`.
+        """
         runs = await self._expiry.take_deep(now_ms)
         self._hold(runs)
         if 0 < self._stages.soonest <= now_ms:
@@ -321,13 +378,13 @@ class VariableQueue:
         return runs + self.expire(now_ms)
 
     def next_expiry(self) -> int:
-        """See `BackingQueue`."""
+        """Return a lower bound on the next expiry of a ready message, in Unix milliseconds; 0 for never."""
         in_memory = self._stages.soonest
         on_disk = self._pager.soonest if self._stages.delta.count else 0
         return min(in_memory, on_disk) if in_memory and on_disk else in_memory or on_disk
 
     async def purge(self) -> int:
-        """See `BackingQueue`."""
+        """Remove all ready messages and return their number."""
         upto = self._writer.next_seq
         removed = await self._reader.purge(upto, lambda run: self._remove([run]))
         for queue in (self._stages.q4, self._stages.q3, self._stages.q2, self._stages.q1):
@@ -341,38 +398,44 @@ class VariableQueue:
 
     # Inspection
     async def contents_of(self, runs: Sequence[Run]) -> list[Run]:
-        """See `BackingQueue`."""
+        """Return these messages with their contents loaded, omitting damaged ones."""
         return await self._loader.contents(runs)
 
     def head(self) -> Run | None:
-        """See `BackingQueue`."""
+        """Return the first ready message, possibly without its content, or None."""
         head = self._stages.head
         return head.part(0, 1) if head else None
 
     def first_run(self) -> Run | None:
-        """Like `head`, with the following messages of its run."""
+        """Return the whole batch of messages at the head of the queue, possibly without contents, or None."""
         return self._stages.head
 
     def position(self, span: Span) -> int:
-        """Return the sequence number."""
+        """Return the position of a range's first message. Without priorities, that is its sequence number."""
         return span.first
 
     async def browse(self, position: int, count: int, octets: int) -> Browsed:
-        """See `BackingQueue`."""
+        """Return a page of messages without removing them, starting at `position` (0 for the queue's head).
+
+        The page has at most `count` messages and `octets` bytes, but its first message may exceed `octets`.
+        """
         return await browse(self._stages, self._pending, self._loader, position, count, octets)
 
     @property
     def levels(self) -> Sequence[Level]:
-        """See `positions.get_levels`."""
+        """The queue's priority levels, for readers that address messages by position.
+
+        This queue has no priorities, so it is its own single level.
+        """
         return (self,)
 
     @property
     def next_seq(self) -> int:
-        """See `Level`."""
+        """Sequence number of the next message to be published."""
         return self._writer.next_seq
 
     def occupied(self, within: range) -> list[range]:
-        """See `Level`."""
+        """Return the sequence numbers of the ready and unacknowledged messages, as ascending, non-adjacent ranges."""
         stages, arriving = self._stages, self._writer.arrivals
         end = arriving[0].first if arriving else self.next_seq
         if (head := stages.head) and end - head.first == len(stages) and not self._pending.count:
@@ -384,17 +447,21 @@ class VariableQueue:
 
     @property
     def runs(self) -> int:
-        """See `Level`."""
+        """The number of in-memory batches that hold ready messages. Messages that are only on disk need none."""
         stages = self._stages
         return stages.q1.runs + stages.q2.runs + stages.q3.runs + stages.q4.runs
 
     @property
     def held_runs(self) -> int:
-        """See `Level`."""
+        """The number of in-memory batches that hold unacknowledged messages."""
         return self._pending.runs
 
     def shrink(self) -> None:
-        """See `Level`."""
+        """Free as much memory as possible by paging messages out to disk.
+
+        This moves the contents of all messages to disk, and also the metadata of ready messages. If a checkpoint of the
+        index would free more memory, `checkpoint_due` becomes true.
+        """
         stages = self._stages
         if stages.q4.count and stages.q4.first <= stages.warmed:
             self._reader.note_wasted()
@@ -406,7 +473,7 @@ class VariableQueue:
         self._after_operation()
 
     def skip_to(self, seq: int) -> None:
-        """See `Level`."""
+        """Make sure that new messages get sequence numbers of at least `seq`."""
         self._writer.next_seq = max(self._writer.next_seq, seq)
 
     def __len__(self) -> int:
@@ -415,33 +482,33 @@ class VariableQueue:
 
     @property
     def octets(self) -> int:
-        """See `BackingQueue`."""
+        """Size of the ready messages in bytes."""
         return self._stages.size_bytes
 
     @property
     def unacked(self) -> int:
-        """See `BackingQueue`."""
+        """Number of messages that have been taken from the queue, but not yet acknowledged or requeued."""
         return self._pending.count + self.shelf.count
 
     @property
     def unacked_octets(self) -> int:
-        """See `BackingQueue`."""
+        """Size of the unacknowledged messages in bytes."""
         return self._pending.size_bytes + self.shelf.size_bytes
 
     @property
     def ram_octets(self) -> int:
-        """See `BackingQueue`."""
+        """Size of the contents in memory, in bytes."""
         size = self._stages.ram_bytes + self._pending.ram_bytes + self._writer.size_bytes
         return max(size, self._index.unsaved_bytes)
 
     def insides(self) -> list[LevelStats]:
-        """See `BackingQueue`."""
+        """Return the queue's paging statistics and message rates, as a list with one priority level."""
         paging = self._paging
         return [_queue_stats(self._stages, self._rates, self._writer.next_seq, paging.ram_count, self.ram_octets)]
 
     # Memory
     def set_target(self, duration: float) -> None:
-        """See `BackingQueue`."""
+        """Limit the messages in memory to `duration` seconds of traffic; inf for no limit."""
         self._rates.set_duration(duration)
         self._stages.warmed = -1
         self._paging.reduce_fully()
@@ -449,38 +516,48 @@ class VariableQueue:
 
     @property
     def duration(self) -> float:
-        """See `BackingQueue`."""
+        """The number of messages in memory divided by the queue's total message rate, in seconds.
+
+        It is infinite if the queue is idle.
+        """
         rates = self._rates
         return self._paging.ram_count / rates.total if rates.total else inf
 
     def update_rates(self) -> None:
-        """See `BackingQueue`."""
+        """Update the moving averages and the memory target. See `BackingQueue`."""
         self._rates.update()
         self._after_operation()
 
     # Disk
     @property
     def checkpoint_due(self) -> bool:
-        """See `BackingQueue`."""
+        """Whether `checkpoint` should be called."""
         paging = (self._rates.target != inf or self._stages.q3.count > 0) and self._paging.under_pressure
         under_pressure = paging and self._index.unsaved_bytes >= MAX_UNSAVED_BYTES_WHILE_PAGING
         return under_pressure or self._shrinking or self._index.checkpoint_due
 
     def checkpoint(self) -> None:
-        """See `BackingQueue`."""
+        """Compact the journal files of the queue's on-disk index. See `BackingQueue`."""
         self._shrinking = False
         self._index.checkpoint(taken_only=True)
 
     def mark(self, name: bytes, value: int) -> None:
-        """See `BackingQueue`."""
+        """Raise a named counter (a mark) that is stored with the queue to `value`.
+
+        The value becomes durable together with the messages published before this call. See `QueueIndex.mark`.
+        """
         self._index.mark(name, value)
 
     def marks(self) -> dict[bytes, int]:
-        """See `BackingQueue`."""
+        """Return the named counters (marks) that are stored with the queue."""
         return self._index.marks()
 
     async def unmarked(self) -> list[Run]:
-        """See `BackingQueue`."""
+        """Return the recovered messages that were written after the last update of the queue's named counters (marks).
+
+        A counter update is written after the messages that it describes, so a crash may have kept these messages but
+        lost their updates. See `mark`.
+        """
         runs: list[Run] = []
         for seqs in self._index.seqs_after_marks():
             for start in seqs[::LOAD_MESSAGES]:
@@ -490,15 +567,18 @@ class VariableQueue:
         return await self._loader.contents(first) + rest
 
     def references(self) -> Iterator[tuple[bytes, int]]:
-        """See `BackingQueue`."""
+        """Yield the ID of each persistent message body that this queue uses, with its number of references.
+
+        The message store rebuilds its reference counts from them.
+        """
         return self._index.references()
 
     def close(self) -> None:
-        """See `BackingQueue`."""
+        """Flush and close the files. See `BackingQueue`."""
         self._index.close()
 
     def erase(self) -> None:
-        """See `BackingQueue`."""
+        """Drop all message references and delete the files. See `BackingQueue`."""
         stored = b"".join(id for id, _ in self._index.references())
         self._index.erase()
         for start in range(0, len(stored), ID_SIZE * LOAD_MESSAGES):
@@ -516,7 +596,7 @@ class VariableQueue:
 
     # Invariants
     def check(self) -> None:
-        """See `BackingQueue`."""
+        """Raise `BrokenQueueError` when an invariant does not hold."""
         _check_invariants(self._stages, self._pending, self._reader)
 
     def _after_operation(self) -> None:

@@ -1,9 +1,11 @@
-"""The data directory of a Store, which notices at a start that the directory of a queue has vanished.
+"""Access to a Store's data directory that detects at startup if a queue's directory is missing.
 
-Each directory of a queue has a *witness*: an empty file that is created after it, and durably deleted before it. A
-crash can therefore leave a directory without a witness, which the next start adds, but never the opposite.
+Each queue directory has an empty marker file, called its witness. The marker is created after the directory, and
+durably deleted before it. A marker without its directory therefore means lost data. A crash can only leave a directory
+without its marker, which the next start then adds.
 
-The witnesses are below `SCRATCH`. Backups omit that, and releases that would not maintain them delete it at startup.
+The markers are kept under the directory `SCRATCH`. Backups leave that directory out. Older releases, which do not
+update the markers, delete it at startup.
 """
 
 from contextlib import suppress
@@ -18,10 +20,16 @@ WITNESSES = f"{SCRATCH}/witnesses"
 
 
 class WitnessedDisk(RealDisk):
-    """A `RealDisk` that keeps the witnesses. All methods block."""
+    """A `RealDisk` that keeps a witness (marker) file for each queue directory, to detect its loss.
+
+    All methods block.
+    """
 
     def make_folder(self, name: str) -> None:
-        """See `Disk`. The witness is not synced."""
+        """Create a directory.
+
+        For a queue's directory, also create the marker files that reveal its loss, without a sync.
+        """
         is_new_index = name.startswith(f"{QUEUES}/") and not self.exists(name)
         super().make_folder(name)
         if is_new_index:
@@ -29,7 +37,12 @@ class WitnessedDisk(RealDisk):
             self._add_witness(name)
 
     def remove_folder(self, name: str) -> None:
-        """See `Disk`. A queue is only erased as a whole, so its priority levels share one sync."""
+        """Remove a directory.
+
+        For a queue's directory, first durably delete the queue's marker files, or the next start would report the queue
+        as lost. A queue is always erased as a whole, so the markers of all its priority levels are deleted together,
+        with one sync.
+        """
         if self.exists(_witness_of(name)):
             for directory in self._directories_of(uid_of(name)):
                 with suppress(FileNotFoundError):
@@ -47,9 +60,12 @@ class WitnessedDisk(RealDisk):
             self.sync_folder(WITNESSES)  # A killed process may have left a deletion unsynced.
 
     def report_vanished(self, damage: DamageLog) -> set[str]:
-        """Report each vanished directory once, and add the missing witnesses. Call it before any queue is created.
+        """Report missing queue directories to `damage`, and return the UIDs of entirely missing queues.
 
-        Returns the UIDs of the queues that have vanished as a whole. The caller records their loss.
+        A directory counts as missing if its marker file still exists. That marker is then deleted, so each loss is
+        reported only once. Directories that have no marker get one.
+
+        Call this before any queue is created. The caller must record the loss of the returned queues.
         """
         witnessed = set(map(unquote, self.names(WITNESSES)))
         present = set()

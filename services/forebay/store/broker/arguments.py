@@ -19,18 +19,18 @@ from forebay.util.qualified_names import describe as describe
 from forebay.util.qualified_names import qualify, split
 
 MAX_BRACKETS = 64
-"""Bounds the nesting of arguments."""
+"""Maximum number of arrays and objects in the JSON arguments of a declaration, which bounds their nesting."""
 REDECLARE = "; declare the same, or delete it"
-"""Ends the error of an inequivalent declaration."""
+"""The remedy that is appended to the error for an inequivalent declaration."""
 MAX_HASHES = 8
-"""Bounds the time to match one pattern."""
+"""Maximum number of `#` words in a binding key, which bounds the time to match it."""
 MAX_SHOWN, MAX_SHOWN_LENGTH = 10, 64
-"""Bound a warning about unknown arguments."""
+"""Maximum number of unknown arguments named in a warning, and the maximum length of each name."""
 DELAYED_TYPE = "x-delayed-message"
 FORMERLY_IGNORED = ("x-dead-letter-strategy", "x-ordering-key", "x-deduplication-window")
-"""Arguments that an earlier release stored without validating them."""
+"""Queue arguments that an earlier release stored without validation, so a stored value may be invalid."""
 NOT_COMPARED = "x-consumer-timeout"
-"""As in RabbitMQ, a queue may be declared again with another value of it, and keeps its own."""
+"""The argument that is ignored when a queue is declared again. As in RabbitMQ, the queue keeps its own value."""
 HIGH_PRIORITY = "x-forebay-high-priority"
 QUORUM_HIGH_PRIORITY = 5
 """The lowest priority that a quorum queue of RabbitMQ 4 treats as high."""
@@ -46,7 +46,10 @@ def _refusal(error: ArgumentError) -> InvalidArgumentError:
 
 
 def checked(name: str, value: Any, kind: SettingValue) -> Any:
-    """Return the value of an argument. Raises `InvalidArgumentError`."""
+    """Validate the argument `name` of a declaration, and return its value converted to the type `kind`.
+
+    Raises `InvalidArgumentError`.
+    """
     try:
         return kind.from_argument(name, value)
     except ArgumentError as error:
@@ -54,7 +57,7 @@ def checked(name: str, value: Any, kind: SettingValue) -> Any:
 
 
 def short_text(name: str, value: Any) -> str:
-    """Check a name or a routing key."""
+    """Validate the argument `name` of a declaration as a name or routing key, and return its value."""
     return str(checked(name, value, Name()))
 
 
@@ -86,15 +89,21 @@ def describe_ignored(queue: pb.QueueDeclaration) -> str:
 
 
 def _with_equivalent(name: str) -> str:
-    """Quote an unknown argument. If it is a field of a StoreQueue or a key of a policy, add the right name."""
+    """Return the quoted name of an unknown queue argument, for use in a warning.
+
+    If the name is really a StoreQueue field or a policy key, the result also names the equivalent queue argument.
+    """
     meant = [
-        argument for argument, each in BY_ARGUMENT.items() if name in (each.field.partition(".")[0], each.policy_key)
+        argument for argument, known in BY_ARGUMENT.items() if name in (known.field.partition(".")[0], known.policy_key)
     ]
     return f"{name!r} (use {' and '.join(meant)})" if meant else repr(name[:MAX_SHOWN_LENGTH])
 
 
 def drop_invalid_arguments(queue: pb.QueueDeclaration) -> None:
-    """Repair a stored declaration, in which the arguments of `FORMERLY_IGNORED` can have any value."""
+    """Remove the arguments with invalid values from a stored queue declaration.
+
+    Only the arguments in `FORMERLY_IGNORED` are checked, because an earlier release stored them without validation.
+    """
     stated = parse(queue.arguments)
     for name in stated.keys() & FORMERLY_IGNORED:
         try:
@@ -105,7 +114,7 @@ def drop_invalid_arguments(queue: pb.QueueDeclaration) -> None:
 
 
 def dump(arguments: dict[str, Any]) -> str:
-    """Return the one text of these arguments."""
+    """Serialize arguments as canonical JSON; empty if there are none."""
     return json.dumps(arguments, sort_keys=True) if arguments else ""
 
 
@@ -115,7 +124,10 @@ def queue_settings(queue: pb.QueueDeclaration) -> Settings:
 
 
 def effective_settings(queue: str, stated: Settings) -> Settings:
-    """Return the `QueueSpec` attributes for the stated settings of a queue, whatever their source."""
+    """Complete a queue's explicitly given settings, and return them as `QueueSpec` attributes.
+
+    The name of its dead-letter exchange is qualified with the queue's virtual host.
+    """
     settings = complete(stated)
     if "dead_letter_exchange" in settings:
         settings["dead_letter_exchange"] = qualify(split(queue)[0], settings["dead_letter_exchange"])
@@ -152,7 +164,7 @@ def check_ordering_key(queue: pb.QueueDeclaration) -> None:
 
 
 def add_defaults(queue: pb.QueueDeclaration, *, quorum: bool, priorities: bool) -> None:
-    """Write the defaults that can never change for a queue into its declaration."""
+    """Add the default queue type and priority argument to a declaration, because they can never change later."""
     stated = parse(queue.arguments)
     added: dict[str, Any] = {}
     if quorum and "x-queue-type" not in stated and queue.durable and not (queue.exclusive or queue.auto_delete):
@@ -175,14 +187,17 @@ def check_same_queue(new: pb.QueueDeclaration, old: pb.QueueDeclaration) -> None
 
 
 def check_fits_resource(new: pb.QueueDeclaration, spec: QueueSpec) -> None:
-    """Raise `FailedPreconditionError` if a declaration asks for something that a StoreQueue does not have."""
+    """Raise `FailedPreconditionError` if a client's queue declaration conflicts with a StoreQueue.
+
+    That is so if it asks for a setting that the StoreQueue does not have.
+    """
     current = {setting.attribute: getattr(spec, setting.attribute) for setting in SETTINGS}
     if spec.dead_letter_exchange is not None:
         current["dead_letter_exchange"] = split(spec.dead_letter_exchange)[1]
     current["dead_letter_strategy"] = "at-least-once" if spec.retains_dead_letters else "at-most-once"
     stated = _stated_settings(new)
     stated.pop(BY_ARGUMENT[NOT_COMPARED].attribute, None)
-    if stated.get("dead_letter_strategy") == "at-most-once":  # Either strategy gives it that much.
+    if stated.get("dead_letter_strategy") == "at-most-once":  # Both strategies satisfy at-most-once.
         del stated["dead_letter_strategy"]
     # An application may repeat the resource's own value, whatever a policy makes of it.
     own = {"overflow": QueueSpec.overflow} | spec.stated
@@ -194,7 +209,7 @@ def check_fits_resource(new: pb.QueueDeclaration, spec: QueueSpec) -> None:
 
 
 def _as_arguments(settings: Settings) -> dict[str, Any]:
-    return {each.argument or each.field: each.value.to_argument(settings[each.attribute]) for each in SETTINGS}
+    return {item.argument or item.field: item.value.to_argument(settings[item.attribute]) for item in SETTINGS}
 
 
 def exchange_spec(exchange: pb.Exchange) -> ExchangeSpec:
@@ -210,7 +225,10 @@ def exchange_spec(exchange: pb.Exchange) -> ExchangeSpec:
 
 
 def _hashed(stated: dict[str, Any]) -> tuple[str | None, str | None]:
-    """Return the header and the property by which a consistent-hash exchange routes."""
+    """Read the arguments `hash-header` and `hash-property` of a consistent-hash exchange.
+
+    They name the part of a message that the exchange hashes. Return both values; at most one is not None.
+    """
     header = stated.get("hash-header")
     name = stated.get("hash-property")
     if name is None:
@@ -221,7 +239,7 @@ def _hashed(stated: dict[str, Any]) -> tuple[str | None, str | None]:
 
 
 def exchange_message(spec: ExchangeSpec) -> pb.Exchange:
-    """Undo `exchange_spec`."""
+    """Convert the settings of an exchange to its protobuf message, the inverse of `exchange_spec`."""
     stated = {"x-delayed-type": spec.type} if spec.delayed else {}
     if spec.alternate is not None:
         stated["alternate-exchange"] = split(spec.alternate)[1]
@@ -247,7 +265,7 @@ def check_same_exchange(new: ExchangeSpec, old: ExchangeSpec) -> None:
 
 
 def binding_of(binding: pb.Binding) -> Binding:
-    """Validate a binding."""
+    """Validate a protobuf binding, and convert it to the `Binding` that routing uses."""
     if split(binding.destination)[0] != split(binding.exchange)[0]:
         raise invalid("destination", binding.destination, "one in the virtual host of the exchange")
     key, stated = short_text("routing_key", binding.routing_key), parse(binding.arguments)

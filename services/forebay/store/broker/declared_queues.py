@@ -49,34 +49,40 @@ class DeclaredQueue:
     declaration: pb.QueueDeclaration
     process: QueueProcess
     owned: "set[DeclaredQueue] | None" = None
-    """If it is exclusive: all exclusive queues of its connection."""
+    """For an exclusive queue, the set of all exclusive queues of its connection; otherwise None."""
     timer: Timer | None = field(default=None, repr=False)
     handing_over: bool = False
-    """Whether a StoreQueue is about to take it over, so that it must not be deleted."""
+    """Whether a StoreQueue is about to take over this queue, which must then not be deleted."""
 
     def entry(self) -> CatalogEntry:
-        """Return the catalog entry that its data has when it is no longer a declared queue."""
+        """Return an entry for the Store's catalog of on-disk data that describes this queue's files.
+
+        The entry is needed if the files outlive the client's declaration of the queue.
+        """
         spec, saved = self.process.spec, declaration_spec(self.declaration)
         return CatalogEntry(spec.uid, spec.name, immutable=immutable_settings(spec), spec=saved, expected=True)
 
 
 def immutable_settings(spec: QueueSpec) -> Settings:
-    """Return the settings that a queue's data cannot change."""
+    """Return the settings that cannot change once a queue has data on disk."""
     return {setting.field: getattr(spec, setting.attribute) for setting in IMMUTABLE}
 
 
 def _cost(spec: QueueSpec) -> int:
-    """Return what a queue costs in the memory budget."""
+    """Return the bytes that a queue is charged in the memory budget, a fixed amount per priority level."""
     return QUEUE_BYTES * (spec.max_priority + 1)
 
 
 def _counted(name: str) -> int:
-    """Return 0 for the queue behind direct reply-to, which is none to its client, and 1 for any other."""
+    """Return how much a queue counts against the queue limit: 0 for a direct reply-to queue, and 1 otherwise."""
     return int(not name.startswith("amq.rabbitmq.reply-to"))
 
 
 class DeclaredQueues:
-    """The declared queues of a Store. Each name has one operation at a time, which outlasts a cancelled caller."""
+    """The queues that clients have declared.
+
+    Operations on one name run one at a time, and continue if their caller is cancelled.
+    """
 
     def __init__(
         self,
@@ -93,12 +99,15 @@ class DeclaredQueues:
         self.reserved: set[str] = set()
         """The names of the StoreQueues, including those that are still starting."""
         self.erased: Counter[Cause] = Counter()
-        """Messages that were erased with their queues."""
+        """Number of messages that were erased with their queues, by the cause of the deletion."""
         self.stopping = False
-        """Set when consumers leave because the service stops, which must not delete durable queues."""
+        """Whether the service is stopping. Consumers that leave then must not trigger auto-deletion."""
         self.policies = PolicySet()
         self.older_pods: Callable[[], Sequence[str]] = tuple
-        """Returns the mirrors that would ignore the settings of `NEEDING_UPGRADED_PODS`."""
+        """Function that lists the mirror pods whose release is too old to support some queue settings.
+
+        Those settings are listed in `NEEDING_UPGRADED_PODS`.
+        """
         self._hub = hub
         self._table = table
         self._exchanges = exchanges
@@ -111,7 +120,7 @@ class DeclaredQueues:
         self._quota = quota
 
     async def load(self, configured: Sequence[QueueSpec]) -> None:
-        """Start the durable queues in the table."""
+        """Start the durable client-declared queues whose definitions are stored."""
         taken, found = {spec.uid for spec in configured}, []
         for _, record in QUEUE.items(self._table):
             declaration = record.declaration
@@ -132,7 +141,7 @@ class DeclaredQueues:
         return self.policies.apply(arguments.declared_spec(declaration, uid))
 
     async def apply_policies(self) -> None:
-        """Bring all queues in line with `policies`."""
+        """Update the settings of all client-declared queues to match the current policies."""
         async for name in in_turns(self.by_name):
             if queue := self.by_name.get(name):
                 self._apply_policies(queue)
@@ -147,7 +156,10 @@ class DeclaredQueues:
             queue.timer.set(spec.delete_after_ms / 1000)
 
     def add_defaults(self, declaration: pb.QueueDeclaration) -> None:
-        """Complete a client's declaration. A queue that exists, or whose data does, keeps its type and levels."""
+        """Add default arguments to a client's queue declaration.
+
+        A queue that already exists, or whose data was retained on disk, keeps its type and priority levels.
+        """
         name = declaration.name
         existing = self.by_name.get(name)
         quorum = split(name)[0] in self.policies.quorum_hosts and (
@@ -157,7 +169,7 @@ class DeclaredQueues:
         arguments.add_defaults(declaration, quorum=quorum, priorities=priorities)
 
     async def idle(self, name: str) -> None:
-        """Wait until no operation on a name is in progress."""
+        """Wait until no operation, such as a creation or deletion, is in progress for this queue name."""
         while task := self._busy.get(name):
             await asyncio.wait([task])
 
@@ -194,7 +206,11 @@ class DeclaredQueues:
         owned: set[DeclaredQueue] | None = None,
         data: CatalogEntry | None = None,
     ) -> None:
-        """Create a queue under an idle name. With detached `data`, it may replace a declared queue."""
+        """Create a client-declared queue.
+
+        No other operation on its name may be in progress. If `data` names the retained files of an earlier queue, the
+        new queue adopts them, and may replace an existing client-declared queue.
+        """
         await asyncio.shield(self._begin(declaration.name, self._create(declaration, owned, data)))
 
     async def _create(
@@ -218,7 +234,10 @@ class DeclaredQueues:
             await self._close(replaced, "deleted")
 
     def _adoptable(self, name: str) -> CatalogEntry | None:
-        """Return the data that a StoreQueue has left behind under a name."""
+        """Find data that a StoreQueue with this queue name has left on disk, so that a new queue can adopt it.
+
+        Return the data's entry in the Store's data catalog, or None if there is no such data.
+        """
         for entry, *_ in self._lifecycle.report.detached.values():
             if entry.state is DataState.MISSING:
                 spec = entry.spec or {}
@@ -229,7 +248,10 @@ class DeclaredQueues:
     async def _open(
         self, declaration: pb.QueueDeclaration, spec: QueueSpec, owned: set[DeclaredQueue] | None, *, adopting: bool
     ) -> DeclaredQueue | None:
-        """Create the data, then its definition, and only then route to it. Returns the queue that had the name."""
+        """Start a client-declared queue, store its definition if it is durable, and only then route to it.
+
+        Returns the existing queue of the same name that it replaces, if any.
+        """
         self._check_can_open(spec)
         self._charge(spec, 1)
         self._opening.add(opened := asyncio.Event())
@@ -284,7 +306,10 @@ class DeclaredQueues:
             queue.timer.cancel()
 
     def hand_over(self, queue: DeclaredQueue) -> None:
-        """Forget a queue that a StoreQueue now owns. Its bindings remain."""
+        """Stop tracking a client-declared queue, because a StoreQueue resource has taken it over.
+
+        Its bindings remain.
+        """
         self._unregister(queue)
         self._forget(queue.process.spec)
 
@@ -324,7 +349,11 @@ class DeclaredQueues:
         return self._begin(name, self._close(queue, cause, is_recorded=True))
 
     async def _close(self, queue: DeclaredQueue, cause: Cause, *, is_recorded: bool = False) -> None:
-        """Stop a queue. Its data is recorded before it loses its definition, and is erased only after that."""
+        """Stop a deleted queue, and either keep its data on disk or erase it.
+
+        The order of the steps matters in a crash. Data that is kept is recorded before the queue's stored definition is
+        deleted. Data that is not kept is erased only after the definition is deleted.
+        """
         process, spec = queue.process, queue.process.spec
         while process.live and process.live.core.dead_lettering and not process.live.dead_letters.problem:
             await self._clock.sleep(DEAD_LETTER_POLL_SECONDS)
@@ -350,7 +379,10 @@ class DeclaredQueues:
                 await self._hub.erase(spec.uid)
 
     async def _retain(self, queue: DeclaredQueue, cause: Cause, *, is_recorded: bool) -> bool:
-        """Record the data of a closed queue. Returns False if the caller has to erase it after all."""
+        """Keep a closed queue's data on disk, as a restorable copy or as an entry in the data catalog.
+
+        Returns False if the caller has to erase the data.
+        """
         entry = queue.entry()
         if is_recorded and cause == "deleted":  # Without a record, reattached data has only displaced it.
             if QUEUE.read(self._table, entry.name).own_id:

@@ -13,32 +13,41 @@ from forebay.store.queueing.publishing.topology import Binding, ExchangeSpec
 from forebay.util.qualified_names import split
 
 RECORD_BYTES, WORD_BYTES = 2000, 400
-"""Estimated memory of an exchange or binding, and of each further word of a pattern."""
+"""Estimated bytes of memory for one exchange or binding, and extra bytes for each dot in a binding key."""
 
 
 class ConfiguredExchange(NamedTuple):
-    """A StoreExchange."""
+    """The exchange settings and bindings that one StoreExchange resource defines."""
 
     spec: ExchangeSpec
     bindings: tuple[Binding, ...]
 
 
 class Exchanges:
-    """Changes take effect at once. Those that are durable are stored by the next flush of the table."""
+    """All exchanges and bindings.
+
+    Changes take effect at once. Durable ones are stored by the next flush of the definitions table.
+    """
 
     def __init__(self, hub: QueueHub, table: Table, quota: Quota) -> None:
         self.declared: dict[str, ExchangeSpec] = {}
         self.bindings: dict[Binding, bytes] = {}
-        """Those that clients have created, each with its record of `RouteOwners`."""
+        """The bindings that clients have created, each with the encoded list of users who declared it.
+
+        `RouteOwners` checks the permissions of those users.
+        """
         self.forwardings: dict[tuple[str, bool], tuple[Forwarding, bytes]] = {}
-        """Those that users have declared, each with its record of `RouteOwners`, by their first two fields."""
+        """The dead-letter and alternate exchange routes, each with the encoded users who own it.
+
+        The key is the source's name and whether the source is an exchange.
+        """
         self._topology = hub.router.topology
         self._table = table
         self._configured: dict[str, ConfiguredExchange] = {}
         self._quota = quota
 
     def load(self) -> None:
-        """Restore the durable declarations from the table."""
+        """Restore the durable exchanges, bindings and forwarding routes from their stored records."""
         for kind in EXCHANGE, HASH_EXCHANGE:
             for _, exchange in kind.items(self._table):
                 self._add_exchange(arguments.exchange_spec(exchange))
@@ -48,21 +57,24 @@ class Exchanges:
             self.forwardings[route.source, route.from_exchange] = route, owners
 
     def configure(self, resources: Mapping[str, ConfiguredExchange]) -> dict[str, FieldViolation]:
-        """Apply the StoreExchanges, and return the violations. Both are by resource name."""
+        """Apply the StoreExchange resources, which are given by resource name.
+
+        Return the error of each resource that conflicts with another exchange, also by resource name.
+        """
         old, self._configured, violations = self._configured, {}, {}
-        for resource, each in resources.items():
-            name = each.spec.name
+        for resource, item in resources.items():
+            name = item.spec.name
             if name in self._configured:
                 violations[resource] = FieldViolation("spec.exchangeName", f"another StoreExchange defines {name}")
-            elif self.declared.get(name, each.spec) != each.spec:
+            elif self.declared.get(name, item.spec) != item.spec:
                 problem = f"a client has declared {name} with other settings: use the same, or delete that exchange"
                 violations[resource] = FieldViolation("spec", problem)
             else:
-                self._configured[name] = each
-                self._topology.set_exchange(each.spec)
+                self._configured[name] = item
+                self._topology.set_exchange(item.spec)
         for name in old.keys() - self._configured.keys() - self.declared.keys():
             self._topology.remove_exchange(name)
-        before, after = ([one for each in every.values() for one in each.bindings] for every in (old, self._configured))
+        before, after = ([one for item in every.values() for one in item.bindings] for every in (old, self._configured))
         self._topology.rebind(before, after)
         return violations
 
@@ -94,9 +106,10 @@ class Exchanges:
         self.unbind(self._remove_exchange(name))
 
     def bind(self, binding: Binding, *, durable: bool) -> None:
-        """Add a binding, unless a client has already. A durable one also stores the exchanges at its ends.
+        """Add a binding, unless a client has already added it.
 
-        RabbitMQ 4.2 keeps exchanges that are not durable, so applications expect their routes to outlast a restart.
+        A durable binding is stored together with the exchanges that it connects, even if they are not durable. RabbitMQ
+        4.2 keeps such exchanges across a restart, so applications expect their routes to survive one.
         """
         if binding not in self.bindings:
             self._check_limit(binding.source, _size(binding))
@@ -108,19 +121,25 @@ class Exchanges:
             BINDING.put(self._table, binding, self.bindings[binding])
 
     def set_owners(self, binding: Binding, record: bytes) -> None:
-        """Change the record of a declared binding's owners."""
+        """Replace the encoded list of users who own a client-declared binding."""
         self.bindings[binding] = record
         if BINDING.has(self._table, binding):
             BINDING.put(self._table, binding, record)
 
     def set_forwarding(self, route: Forwarding, record: bytes, *, durable: bool = False) -> None:
-        """Set the record of a route's owners. One that is stored stays so."""
+        """Set which users own a dead-letter or alternate exchange route. `record` is the encoded list of users.
+
+        The list is written to disk if `durable` is set, or if the route is already on disk.
+        """
         self.forwardings[route.source, route.from_exchange] = route, record
         if durable or FORWARDING.has(self._table, route):
             FORWARDING.put(self._table, route, record)
 
     def forget_forwarding(self, source: str, *, from_exchange: bool) -> None:
-        """Remove the owners of the route from a queue or exchange, which thereby resumes."""
+        """Forget which users own the dead-letter or alternate exchange route from `source`.
+
+        If it was suspended, it resumes.
+        """
         if found := self.forwardings.pop((source, from_exchange), None):
             FORWARDING.delete(self._table, found[0])
             self._topology.suspend_forwarding(source, from_exchange=from_exchange, suspended=False)

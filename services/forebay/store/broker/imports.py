@@ -1,4 +1,8 @@
-"""Declares the objects of StoreImports, each once, and finds the entries that differ from their running objects."""
+"""Declares the queues, exchanges and bindings that StoreImport resources list.
+
+Each object is declared once. The module also reports the entries whose settings differ from those of the existing queue
+or exchange with the same name.
+"""
 
 import asyncio
 from collections.abc import Callable, Iterator, Mapping
@@ -24,30 +28,36 @@ from forebay.util.turns import in_turns
 
 BATCH_OBJECTS = 100
 MAX_REPORTED = 10
-"""Problems of one resource."""
+"""Maximum number of errors, and also of warnings, that are listed for one StoreImport."""
 OBJECTS, BINDINGS = ("exchanges", "queues"), "bindings"
 Entry = ImportedExchange | ImportedQueue | ImportedBinding
 
 
 class Report(NamedTuple):
-    """The problems of one resource."""
+    """The problems found in one StoreImport resource."""
 
     violations: list[FieldViolation]
-    """The entries that are not in effect."""
+    """Errors for the imported entries that are not in effect."""
     warnings: list[str]
-    """Those that were, until a client redeclared the object."""
+    """Warnings about imported queues and exchanges that a client has since redeclared with different settings."""
 
 
 class _Pending(NamedTuple):
-    """An entry that needs another look."""
+    """The reason why a queue, exchange or binding of a StoreImport is not in effect.
+
+    Its import is tried again later.
+    """
 
     problem: str = ""
-    """Empty if it only waits for a resource to give up its name."""
+    """Why the entry has not taken effect.
+
+    It is empty if the entry only has to wait until a Kubernetes resource stops using the same name.
+    """
     was_applied: bool = False
 
 
 class _Object(NamedTuple):
-    """The entry of a queue or exchange, with its qualified name."""
+    """An imported definition of a queue or exchange, with its name qualified by the virtual host."""
 
     kind: DestinationType
     name: str
@@ -64,14 +74,16 @@ class _Object(NamedTuple):
 
     @property
     def settings(self) -> bytes:
-        """A digest that does not depend on the layout of the arguments."""
+        """A digest of the entry's settings that does not depend on the formatting of its arguments."""
         return import_digest(self.fields | {"arguments": arguments.dump(arguments.parse(self.entry.arguments))})
 
 
 class Imports:
-    """An object that exists is never changed. One that a client has deleted returns only for a changed entry.
+    """Declares the queues, exchanges and bindings that StoreImport resources list, once each.
 
-    The record of an object outlasts its resource.
+    An object that already exists is never changed. If a client deletes an imported object, it is declared again only
+    when its entry in the StoreImport changes. The Store remembers that an object was imported even after the
+    StoreImport is deleted.
     """
 
     def __init__(self, broker: Broker) -> None:
@@ -80,28 +92,44 @@ class Imports:
         self._session = Session(broker, UNRESTRICTED)
         self._done: set[bytes] = set()
         self._finished: dict[str, tuple[StoreImportSpec, list[object]]] = {}
-        """The resources that need no further look, for as long as they have these running objects."""
+        """The StoreImports that have been applied completely, by name.
+
+        Each value has the spec that was applied, and the settings that its queues and exchanges had then. If either
+        changes, the StoreImport is applied again.
+        """
         self._differing: dict[tuple[DestinationType, str], object] = {}
-        """The running objects that were reported."""
+        """The existing queues and exchanges whose settings differ from their imported definitions.
+
+        Each is kept, by type and name, as it was when the difference was reported.
+        """
         self._renewing: dict[bytes, bytes] = {}
-        """The records to store when the bindings of objects that were redeclared have returned."""
+        """The `IMPORT_ENTRY` records to write for the queues and exchanges that an import has declared again.
+
+        They are written only after the bindings of those objects have been restored.
+        """
 
     def load(self) -> None:
-        """Read the records from the table."""
+        """Read the stored records of what has been imported."""
         for _, digests in IMPORTED.items(self._table):
             self._done.update(digests)
 
     def has_declared(self, binding: Binding) -> bool:
-        """Return whether a binding has ever been imported."""
+        """Return whether a StoreImport has ever declared this binding."""
         return import_digest(*binding) in self._done
 
     @property
     def is_outdated(self) -> bool:
-        """Whether an object that differed from its entry has been deleted or replaced since the last `apply`."""
+        """Whether `apply` should run again, because a conflicting queue or exchange has changed.
+
+        That is so if one that differed from its imported definition has since been deleted or replaced.
+        """
         return any(self._running(*key) is not reported for key, reported in self._differing.items())
 
     async def apply(self, resources: Mapping[str, StoreImportSpec]) -> dict[str, Report]:
-        """Declare what is new, and return the problems by resource. The next call tries those entries again."""
+        """Declare the queues, exchanges and bindings of these StoreImports that are not imported yet.
+
+        Return the problems by resource name. The next call retries the entries that had a problem.
+        """
         self._differing = {}
         self._renewing = {}
         pending = self._unfinished(resources)
@@ -121,12 +149,15 @@ class Imports:
         return _reports(remaining)
 
     async def preview(self, resources: Mapping[str, StoreImportSpec]) -> dict[str, Report]:
-        """Return the differences that `apply` would report."""
+        """Return, by StoreImport name, the conflicts with existing queues and exchanges.
+
+        Unlike `apply`, it declares nothing.
+        """
         found: dict[str, dict[str, _Pending]] = {}
         for name, spec in self._unfinished(resources).items():
-            async for field, each in in_turns(dict(_objects(spec)).items()):
+            async for field, wanted in in_turns(dict(_objects(spec)).items()):
                 try:
-                    difference = self._difference(each)
+                    difference = self._difference(wanted)
                 except ServiceError as error:
                     difference = _Pending(error.message)
                 if difference:
@@ -141,39 +172,44 @@ class Imports:
         }
 
     def _running_objects(self, spec: StoreImportSpec) -> list[object]:
-        return [self._running(each.kind, each.name) for _, each in _objects(spec)]
+        return [self._running(item.kind, item.name) for _, item in _objects(spec)]
 
     def _running(self, kind: DestinationType, name: str) -> object:
-        """Return the settings of a declared queue or exchange, or None."""
+        """Return the current settings of a client-declared queue or exchange, or None if it does not exist."""
         if kind is DestinationType.EXCHANGE:
             return self._broker.exchanges.declared.get(name)
         queue = self._broker.queues.by_name.get(name)
         return queue.declaration if queue else None
 
     def _exists(self, kind: DestinationType, name: str) -> bool:
-        """Return whether a client or a resource has defined a queue or exchange."""
+        """Return whether this queue or exchange exists, whether a client or a Kubernetes resource defined it."""
         if kind is DestinationType.EXCHANGE:
             return name in self._broker.topology.exchanges
         return self._broker.has_queue(name)
 
     async def _import_section(self, spec: StoreImportSpec, section: str) -> dict[str, _Pending]:
-        """Return the entries that need another look, by their field."""
+        """Import one section of a StoreImport, and return the entries that must be tried again, by field path."""
         entries: tuple[Entry, ...] = getattr(spec, section)
         remaining: dict[str, _Pending] = {}
         for start in range(0, len(entries), BATCH_OBJECTS):
             batch = entries[start : start + BATCH_OBJECTS]
             results = await asyncio.gather(*(self._import(spec.virtual_host, entry) for entry in batch))
             remaining |= {
-                f"spec.{section}[{at}]": each for at, each in enumerate(results, start) if isinstance(each, _Pending)
+                f"spec.{section}[{at}]": result
+                for at, result in enumerate(results, start)
+                if isinstance(result, _Pending)
             }
-            if digests := sorted({each for each in results if isinstance(each, bytes)} - self._done):
+            if digests := sorted({result for result in results if isinstance(result, bytes)} - self._done):
                 self._done.update(digests)
                 IMPORTED.put(self._table, digests[0], digests)
                 await self._table.flush()
         return remaining
 
     async def _import(self, host: str, entry: Entry) -> bytes | _Pending:
-        """Return the digest of an entry that is done."""
+        """Declare one queue, exchange or binding of a StoreImport in a virtual host.
+
+        Return the digest that identifies it if that succeeded, or else the reason why it must be retried.
+        """
         try:
             if isinstance(entry, ImportedBinding):
                 return await self._bind(host, entry)
@@ -209,7 +245,10 @@ class Imports:
             await self._session.declare_exchange(pb.Exchange(**wanted.fields))
 
     def _difference(self, wanted: _Object) -> _Pending | None:
-        """Compare an entry with its declared object, as for a client's declaration. Raises `ServiceError`."""
+        """Compare an imported definition with the existing object, by the rules for a client's redeclaration.
+
+        Raises `ServiceError`.
+        """
         if self._running(wanted.kind, wanted.name) is None:
             return None
         if wanted.kind is DestinationType.QUEUE:
@@ -258,7 +297,10 @@ def _objects(spec: StoreImportSpec) -> Iterator[tuple[str, _Object]]:
 
 
 def _inequivalence(check: Callable[[], None]) -> str:
-    """Return the difference that a check finds, without its remedy for clients."""
+    """Run a check that two declarations are equivalent, and return its error message, or "".
+
+    The advice for clients at the end of the message is removed.
+    """
     try:
         check()
     except FailedPreconditionError as error:
@@ -269,11 +311,11 @@ def _inequivalence(check: Callable[[], None]) -> str:
 def _reports(remaining: Mapping[str, Mapping[str, _Pending]]) -> dict[str, Report]:
     reports = {}
     for name, entries in remaining.items():
-        problems = [(field, each) for field, each in entries.items() if each.problem]
-        violations = [FieldViolation(field, each.problem) for field, each in problems if not each.was_applied]
-        changes = [FieldViolation(field, each.problem) for field, each in problems if each.was_applied]
+        problems = [(field, entry) for field, entry in entries.items() if entry.problem]
+        violations = [FieldViolation(field, entry.problem) for field, entry in problems if not entry.was_applied]
+        changes = [FieldViolation(field, entry.problem) for field, entry in problems if entry.was_applied]
         if problems:
-            reports[name] = Report(_first(violations), [": ".join(each) for each in _first(changes)])
+            reports[name] = Report(_first(violations), [": ".join(change) for change in _first(changes)])
     return reports
 
 

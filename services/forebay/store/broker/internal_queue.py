@@ -1,4 +1,7 @@
-"""A queue of the Store's own, whose user holds and acknowledges its messages by position."""
+"""Queues in which the Store keeps its own data.
+
+The Store reads and removes their messages by position, which is a message's offset in the queue.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
@@ -23,11 +26,15 @@ if TYPE_CHECKING:
     from forebay.store.backing.variable_queue import VariableQueue
 
 MAX_SHELVED_BYTES = ID_BYTES
-"""The most that one message adds to `shelf_memory_bytes`."""
+"""Maximum bytes of memory for tracking one message that has been read and is kept only on disk."""
 
 
 class RunningQueue:
-    """An internal queue from one start until it stops or crashes. After the next start, all messages are unread."""
+    """A handle for appending, reading and removing the messages of one of the Store's internal queues.
+
+    The handle is valid until the queue stops or crashes. After the queue restarts, a new handle reads from the oldest
+    message that has not been removed, even if that message was read before.
+    """
 
     def __init__(self, live: LiveQueue, router: MessageRouter) -> None:
         self._live = live
@@ -49,7 +56,10 @@ class RunningQueue:
 
     @property
     def committed_end(self) -> int:
-        """The position after the last stored message."""
+        """The queue position that follows the last committed message.
+
+        Messages that still await their commit lie at or after it.
+        """
         return self.end - self._core.uncommitted
 
     @property
@@ -59,11 +69,11 @@ class RunningQueue:
 
     @property
     def shelf_memory_bytes(self) -> int:
-        """Estimated memory of the shelved messages."""
+        """Estimated bytes of memory for tracking the messages that have been read and are kept only on disk."""
         return self._level.shelf.memory_bytes
 
     def check(self) -> None:
-        """Raise `UnavailableError` if it has ended."""
+        """Raise `UnavailableError` if the queue has stopped or crashed."""
         if self.ended:
             raise UnavailableError(f"the queue {self._core.spec.name} is restarting", reason="QUEUE_CRASHED")
 
@@ -72,11 +82,15 @@ class RunningQueue:
         self._live.readers.append(on_unread)
 
     def skip_to(self, position: int) -> None:
-        """Assign no lower position from now on."""
+        """Ensure that no message published from now on gets a position below `position`."""
         self._level.skip_to(position)
 
     def append(self, records: Sequence[pb.Message]) -> None:
-        """Publish messages. Like dead letters, they are synced in every fsync mode and may use the disk reserve."""
+        """Publish messages to this internal queue.
+
+        They are synced to disk in every fsync mode. Like dead letters, they may use the disk space that is reserved for
+        emergencies.
+        """
         messages = Messages.of_store(records, [(self._core.spec.name,)] * len(records))
         batch = IncomingBatch(messages, self._core.now_ms, letters=True)
         self._router.publish(batch, PendingConfirm(0, len(records), 0, lambda _: None))
@@ -86,7 +100,10 @@ class RunningQueue:
         await self._live.committed()
 
     async def read(self, count: int, max_bytes: int, *, shelve: bool = False) -> dict[int, bytes]:
-        """Hold the next messages, or put them on the `Shelf`, and return them by position."""
+        """Fetch the next unread messages of the queue, and return their contents by queue position.
+
+        The messages stay in the queue as unacknowledged. They are kept in memory, or only on disk if `shelve` is true.
+        """
         if self._backing.cold:
             await self._backing.warm()
         self.check()
@@ -98,21 +115,36 @@ class RunningQueue:
         return contents
 
     async def skip_unread(self) -> range:
-        """Return the range of the unread messages, each of which then needs `shelve_unread` or `shelve_first`."""
+        """Advance the read position past all unread messages without loading them, and return their positions.
+
+        The messages stay on disk. The caller must then pass each of them to `shelve_unread` or `shelve_first`, so that
+        the queue tracks it as read and kept only on disk.
+        """
         skipped = await self._level.hand_over()
         self.check()
         return skipped
 
     def stored(self, within: range) -> list[range]:
-        """Return the positions that still have a message, for a range that has been read or skipped."""
+        """Return the parts of `within`, a range of queue positions, whose messages have not been removed.
+
+        The range must already have been passed by `read` or `skip_unread`.
+        """
         return self._level.shelf.stored(within)
 
     def shelve_unread(self, within: range, count: int, size_bytes: int) -> None:
-        """Put skipped messages of this total size on the `Shelf`."""
+        """Register messages as unacknowledged and kept only on disk, without reading them.
+
+        Call it for messages that `skip_unread` has skipped. `within` covers their queue positions, `count` is their
+        number, and `size_bytes` their total size.
+        """
         self._level.shelf.add_unread(within, count, size_bytes)
 
     async def shelve_first(self, positions: Sequence[int], max_bytes: int) -> tuple[dict[int, bytes], int]:
-        """Shelve and return the first of these skipped messages, and the position from which to continue."""
+        """Read up to `max_bytes` of the messages that `skip_unread` has skipped, from the start of `positions`.
+
+        The messages stay unacknowledged, and are kept only on disk. Return their contents by queue position, and the
+        position to continue from.
+        """
         self.check()
         runs, stop = await self._level.shelf.add_first(positions, max_bytes)
         self.check()
@@ -120,36 +152,45 @@ class RunningQueue:
         return _by_position(runs), stop
 
     def can_remove(self, positions: Iterable[int]) -> bool:
-        """Return whether `remove_shelved` may be called. A message that was never read can need `prepare_removal`."""
+        """Return whether `remove_shelved` can remove the on-disk messages at these positions now.
+
+        If not, their message IDs must first be loaded with `prepare_removal`.
+        """
         return self._level.shelf.unidentified(positions) is None
 
     async def prepare_removal(self, positions: Iterable[int]) -> None:
-        """Take one step toward `can_remove`."""
+        """Load some of the message IDs that are needed to remove the on-disk messages at these queue positions.
+
+        Repeat the call until `can_remove` is true, and then call `remove_shelved`.
+        """
         if block := self._level.shelf.unidentified(positions):
             self.check()
             await self._level.shelf.identify(block)
             self.check()
 
     async def read_again(self, positions: Iterable[int]) -> dict[int, bytes]:
-        """Return shelved messages by position, without the damaged ones."""
+        """Read messages that are kept only on disk, and return them by position. Damaged ones are omitted."""
         self.check()
         runs = await self._level.shelf.read(positions)
         self.check()
         return _by_position(runs)
 
     def count_lost(self) -> None:
-        """Report a damaged message in the queue's status."""
+        """Add one to the queue's counter of lost messages, because a message was damaged."""
         self._core.counters.lost += 1
 
     def remove_shelved(self, positions: Sequence[int], size_bytes: int) -> None:
-        """Remove shelved messages of this total size."""
+        """Remove messages that are kept only on disk. `size_bytes` is their total size."""
         if positions:
             self._level.shelf.remove(positions, size_bytes)
             self._core.request_lazy_commit()
 
 
 class InternalQueue:
-    """It is created at its first use, so that a Store without it keeps its format."""
+    """A queue for the Store's own data, which is created only when it is first needed.
+
+    Until then it adds nothing to the disk, so the Store's data keeps its older format.
+    """
 
     def __init__(self, hub: QueueHub, spec: QueueSpec, before_creation: Callable[[], Awaitable[None]]) -> None:
         self.spec = spec
@@ -179,7 +220,10 @@ class InternalQueue:
 
     @contextmanager
     def running(self) -> Iterator[RunningQueue]:
-        """Provide the opened queue. Raises `UnavailableError` if it is not running or the block crashes it."""
+        """Context manager that yields the handle for reading and writing this internal queue.
+
+        Raises `UnavailableError` if the queue is not running, or if the block crashes it.
+        """
         if self.process is None:
             raise UnavailableError(f"the queue {self.spec.name} does not exist yet")
         with self.process.running() as live:

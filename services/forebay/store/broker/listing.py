@@ -1,4 +1,7 @@
-"""The entries of a listing, which are described only if they are on the requested page."""
+"""The results of a list request, such as ListQueues.
+
+To save work, only the results on the requested page are converted to API messages.
+"""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
@@ -12,15 +15,21 @@ Key = tuple[str | float, ...]
 
 @dataclass(frozen=True)
 class Listing(Generic[E, M]):
-    """Entries in any order."""
+    """The unsorted results of a list request, such as all visible queues.
+
+    `key` gives a result's sort key, and `describe` converts it to an API message.
+    """
 
     entries: Iterable[E]
     key: Callable[[E], Key]
-    """Orders them. An entry's key is unique, and never changes."""
+    """Function that returns the sort key of an entry, which is unique and never changes."""
     describe: Callable[[E], M]
     portable: bool = True
-    """Whether the keys are the same after a restart or failover."""
+    """Whether the entries keep their sort keys after a restart or failover.
+
+    If not, a page token is valid only in the process that issued it.
+    """
 
     def all(self) -> list[M]:
-        """Describe all entries, in order."""
+        """Return the descriptions of all entries, sorted by their keys."""
         return list(map(self.describe, sorted(self.entries, key=self.key)))

@@ -6,11 +6,11 @@ from forebay.pb.store.v1 import store_pb2 as pb
 
 
 class MqttGateway(Protocol):
-    """Methods raise `ServiceError`."""
+    """The operations of the MQTT server that other protocols use. Methods raise `ServiceError`."""
 
     @property
     def is_open(self) -> bool:
-        """Whether a retained message may be published without `open`."""
+        """Whether the MQTT server is ready for retained messages. If not, await `open` before publishing one."""
         ...
 
     async def open(self) -> None:
@@ -22,5 +22,5 @@ class MqttGateway(Protocol):
         ...
 
     def check_origin(self, origin: pb.MqttOrigin) -> None:
-        """Check that a forwarded origin is one that an MQTT client could have had."""
+        """Validate the MQTT details of a forwarded message, such as its QoS, client ID and properties."""
         ...

@@ -1,8 +1,8 @@
-"""The queue that holds the messages of MQTT subscribers, and the retained ones."""
+"""The internal queue that stores retained MQTT messages and the messages destined for MQTT subscribers."""
 
 MQTT_LOG = "amq.mqtt.messages"
 
 
 def with_log(targets: tuple[str, ...]) -> tuple[str, ...]:
-    """Return the queues of a retained message, which `MQTT_LOG` takes even without subscribers."""
+    """Add `MQTT_LOG` to a retained message's target queues, since it is stored there even without subscribers."""
     return targets if MQTT_LOG in targets else (*targets, MQTT_LOG)

@@ -1,4 +1,4 @@
-"""Makes the publishers of one virtual host wait, for the whole Store or because that virtual host is full."""
+"""Makes the publishers of one virtual host wait while the whole Store is blocked, or that virtual host is full."""
 
 from collections.abc import Callable
 
@@ -6,13 +6,13 @@ from forebay.store.broker.shared_publisher import SharedPublisher
 
 
 class PublishGate:
-    """`alarm` returns the reason why the whole Store blocks publishers."""
+    """Flow control for the publishers of one virtual host. `alarm` returns why the whole Store blocks them."""
 
     __slots__ = ("_alarm", "_publisher", "_waiting", "full")
 
     def __init__(self, publisher: SharedPublisher, alarm: Callable[[], str]) -> None:
         self.full = ""
-        """Why the virtual host may store no more; empty if it may."""
+        """The reason why the virtual host may store no more messages; empty if it may."""
         self._publisher = publisher
         self._alarm = alarm
         self._waiting: dict[Callable[[], None], None] = {}
@@ -35,12 +35,12 @@ class PublishGate:
             self._publisher.wait(resume)
 
     def cancel_wait(self, resume: Callable[[], None]) -> None:
-        """Undo `wait`."""
+        """Cancel a callback that was registered with `wait`."""
         self._waiting.pop(resume, None)
         self._publisher.cancel_wait(resume)
 
     def resume(self) -> None:
-        """Let the waiting publishers continue, if they may."""
+        """Resume the virtual host's waiting publishers, unless the host is full or the Store is congested."""
         if not self.full:
             for resume in self._waiting:
                 self._publisher.wait(resume)

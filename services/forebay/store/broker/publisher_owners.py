@@ -1,4 +1,4 @@
-"""Gives each publisher name one owner at a time. The messages of a second would be dropped as duplicates."""
+"""Gives each publisher name one owner at a time, since a second owner's messages would be dropped as duplicates."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -9,7 +9,10 @@ from forebay.store.broker.records import PUBLISHER
 from forebay.store.broker.table import Table
 
 MAX_RECORDS = 1024
-"""Names whose last owner is stored. Beyond it, the user with the most loses its oldest."""
+"""Maximum number of publisher names for which the Store remembers the last owner.
+
+Beyond this limit, the least recently used name of the user with the most names is forgotten.
+"""
 RETRY_SECONDS = 0.2
 
 _ORDER = count()
@@ -17,43 +20,60 @@ _ORDER = count()
 
 @dataclass(eq=False, slots=True)
 class NameHolder:
-    """A stream that may publish under a name."""
+    """A gRPC stream that holds a publisher name, and so may publish under it."""
 
     end: Callable[[ServiceError], None]
-    """Stops the stream at once from publishing."""
+    """Callback that stops the stream from publishing at once, with an error."""
     name: str = ""
     owner: str = ""
     first: int = 0
-    """Without an owner: the number of its first message."""
+    """Sequence number of the stream's first message.
+
+    If the stream sends no owner ID, this helps to tell a reconnecting publisher from another one with the same name.
+    """
     digest: int = 0
-    """Without an owner: a hash of that message."""
+    """Hash of the stream's first message.
+
+    If the stream sends no owner ID, this helps to tell a reconnecting publisher from another one with the same name.
+    """
     order: int = field(default_factory=_ORDER.__next__)
-    """A stream that was opened later has a higher one."""
+    """Serial number of the stream, which is higher for one that was opened later."""
 
     def continues(self, other: "NameHolder") -> bool:
-        """Return whether this stream can be a reconnect of the publisher of another."""
+        """Return whether this stream may come from the same publisher as the earlier stream `other`.
+
+        Both must have the same owner ID. This stream must also begin with a higher sequence number, or with the same
+        number and message.
+        """
         if self.owner != other.owner or self.order < other.order:
             return False
         return self.first > other.first or (self.first, self.digest) == (other.first, other.digest)
 
 
 class PublisherOwners:
-    """The open stream of each name, and its last owner. That is stored, because an earlier one may still reconnect."""
+    """Ensures that only one gRPC stream at a time publishes under each publisher name.
+
+    It also stores durably which client (owner) used each name last, because an earlier client may still reconnect.
+    """
 
     def __init__(self, table: Table) -> None:
         self._table = table
         self._holders: dict[str, NameHolder] = {}
         self._names: dict[str, dict[str, None]] = {}
-        """The recorded names by user, least recently used first."""
+        """For each user, the publisher names whose last client is recorded on disk, least recently used first."""
 
     def load(self) -> None:
-        """Find the records in the table."""
+        """Load the publisher names that have a stored owner."""
         self._names = {}
         for name in PUBLISHER.keys(self._table):
             self._names.setdefault(_user_of(name), {})[name] = None
 
     async def hold(self, stream: NameHolder, *, acquire: bool) -> None:
-        """Reserve a name until `release`. Raises `FailedPreconditionError` or `AbortedError` if it is another's."""
+        """Give a stream the sole use of its publisher name until `release`.
+
+        An earlier stream of the same publisher is ended. Raises `FailedPreconditionError` or `AbortedError` if another
+        publisher has the name.
+        """
         last_owner = PUBLISHER.get(self._table, stream.name)
         if stream.owner and not acquire and last_owner not in (None, stream.owner):
             raise _replaced(stream.name)
@@ -67,7 +87,7 @@ class PublisherOwners:
             await self._table.flush()
 
     def check_unused(self, name: str) -> None:
-        """Raise `FailedPreconditionError` if a stream holds a name, since another's numbers would collide with its."""
+        """Raise `FailedPreconditionError` if a stream holds this publisher name. Sequence numbers would collide."""
         if name in self._holders:
             raise _in_use(name)
 

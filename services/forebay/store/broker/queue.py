@@ -11,16 +11,19 @@ from forebay.store.queueing.spec import QueueSpec
 
 
 class Queue(Protocol):
-    """It lasts across restarts of the queue, during which its methods raise `UnavailableError`."""
+    """A queue as protocols use it.
+
+    The object outlasts restarts of the queue, during which most operations raise `UnavailableError`.
+    """
 
     @property
     def spec(self) -> QueueSpec:
-        """The present settings."""
+        """The queue's current settings."""
         ...
 
     @property
     def counters(self) -> QueueCounters:
-        """The totals since the Store started."""
+        """The queue's cumulative message counts since the Store started."""
         ...
 
     # Consuming
@@ -29,44 +32,53 @@ class Queue(Protocol):
         ...
 
     def want(self, consumer: Consumer) -> None:
-        """Ask for a consumer's next batch. The consumer learns of a crash through its `failure`."""
+        """Tell the queue that a consumer is ready for its next batch of messages.
+
+        If the queue has crashed, the consumer finds the error in its `failure` attribute.
+        """
         ...
 
     def settle(self, consumer: Consumer, settlements: Iterable[Settlement]) -> None:
-        """Apply settlements in order, and dispatch. Raises `UnknownDeliveryError` at one that is not outstanding."""
+        """Apply a consumer's acknowledgements, rejections and requeues in order, then deliver more.
+
+        Raises `UnknownDeliveryError` at the first one that names a delivery which is not outstanding.
+        """
         ...
 
     def report_acknowledgements(self, consumer: Consumer) -> None:
-        """Report a quiet consumer's acknowledgements so far, once they are durable."""
+        """Report a consumer's acknowledgements back to it once they are durable.
+
+        This is for consumers that do not get a report for each one.
+        """
         ...
 
     def cancel(self, consumer: Consumer) -> None:
-        """Stop delivering to a consumer, which may still settle what it holds."""
+        """Stop delivering to a consumer. It may still settle its unacknowledged deliveries."""
         ...
 
     def leave(self, consumer: Consumer, last_seen: int | None = None) -> None:
-        """Remove a consumer and take back what it holds. `last_seen` is as in ConsumeRequest."""
+        """Remove a consumer and requeue its unsettled deliveries. `last_seen` is as in ConsumeRequest."""
         ...
 
     def serialize(self, runs: Sequence[Run], first: int, credit_bytes: int, *, with_expiry: bool = False) -> bytes:
-        """Return a serialized response with deliveries numbered from `first`."""
+        """Return a serialized Consume response with these messages, whose delivery numbers start at `first`."""
         ...
 
     async def deliver_one(self, holder: Consumer) -> None:
-        """Assign the first message, if there is one, to a holder that is not attached."""
+        """Deliver the first message, if there is one, to a consumer that is not attached, as for `basic.get`."""
         ...
 
     async def flush_settlements(self) -> None:
-        """Wait until the settlements so far are durable."""
+        """Wait until the consumers' acknowledgements and rejections so far are durable."""
         ...
 
     # Calls
     def use(self) -> None:
-        """Restart the time after which an unused queue expires."""
+        """Mark the queue as used, which restarts its expiry timer."""
         ...
 
     async def catch_up(self) -> None:
-        """Wait until the messages published so far are ready, unless they wait for disk space."""
+        """Wait until the messages published so far are ready for delivery, except those that wait for disk space."""
         ...
 
     async def get(self, count: int, max_response_bytes: int = 0) -> pb.GetResponse:
@@ -82,28 +94,43 @@ class Queue(Protocol):
         ...
 
     async def truncate(self, max_bytes: int) -> None:
-        """Drop the oldest messages until the ready ones have at most this size, with their headers."""
+        """Drop the oldest messages until the ready messages total at most `max_bytes`, counting their headers."""
         ...
 
     async def shed(self, size: Callable[[], int], source_of: Callable[[pb.Message], str]) -> None:
-        """Drop about `size` bytes of a queue without priorities: the oldest messages of the largest sources."""
+        """Free disk space by dropping about `size()` bytes of messages from a queue without priorities.
+
+        `source_of` groups the messages by source, and the largest sources lose their oldest messages.
+        """
         ...
 
     @property
     def claiming_user(self) -> str | None:
-        """The user who holds its claim; empty for an unrestricted client. None without a claim, or if it is unknown."""
+        """The user who has claimed the sole right to consume the queue, or "" for an unrestricted client.
+
+        It is None if there is no claim, or the user is unknown.
+        """
         ...
 
     async def claim(self, owner: str, user: str = "") -> int:
-        """Claim the queue and return the token; the claim is durable on return."""
+        """Give a reader the sole right to consume the queue, and return the token of that claim.
+
+        Others can still read by position without removing messages. The claim is durable on return.
+        """
         ...
 
     async def release(self) -> str:
-        """End the claim and return its owner; the release is durable on return."""
+        """End a reader's exclusive claim on the queue, and return the reader's name.
+
+        The release is durable on return.
+        """
         ...
 
     async def positions(self, request: pb.GetPositionsRequest) -> pb.GetPositionsResponse:
-        """Return the positions of the messages published so far, once they are durable."""
+        """Wait until the messages published so far are durable, and return their range of queue positions.
+
+        A position is a message's offset, by which readers such as Spark fetch it.
+        """
         ...
 
     async def read_range(self, request: pb.ReadRangeRequest) -> bytes:
@@ -111,7 +138,11 @@ class Queue(Protocol):
         ...
 
     async def commit_positions(self, token: int, positions: Sequence[int], incarnation: str = "") -> int:
-        """Remove the messages before these positions and return their number; the removal is durable on return."""
+        """Remove the messages that a reader has processed, and return their number.
+
+        `positions` has, for each priority level, the queue position before which to remove them. `token` comes from
+        `claim`. The removal is durable on return.
+        """
         ...
 
     def change(self, spec: QueueSpec) -> None:
@@ -119,7 +150,10 @@ class Queue(Protocol):
         ...
 
     def bindings_changed(self) -> None:
-        """Note that the queue may now get messages of a named publisher that it did not get before."""
+        """Tell the queue that its bindings have changed, which matters for deduplication.
+
+        The queue may now get messages of a named publisher that did not reach it before.
+        """
         ...
 
     # Inspection
@@ -140,7 +174,7 @@ class Queue(Protocol):
 
     @property
     def ready_bytes(self) -> int:
-        """Their size."""
+        """The total size of the ready messages in bytes."""
         ...
 
     @property

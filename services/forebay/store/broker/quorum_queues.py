@@ -16,7 +16,11 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class QuorumQueues:
-    """A declaration lasts as long as the data, because publishers do not repeat it after a restart."""
+    """Records which StoreQueues a client has declared with the queue type `quorum`.
+
+    The record is kept for as long as the queue's data exists, because publishers do not declare the queue again after
+    the Store restarts.
+    """
 
     def __init__(self, table: Table) -> None:
         self._table = table
@@ -32,17 +36,24 @@ class QuorumQueues:
                 process.change(self._adjusted(process.spec))
 
     def remember(self, uid: str) -> None:
-        """Make a queue's data that of a quorum queue, from the next configuration on."""
+        """Record that the StoreQueue data with this UID belongs to a quorum queue.
+
+        The queue's settings change when the next configuration is applied.
+        """
         records.QUORUM.put(self._table, uid, b"")
 
     @asynccontextmanager
     async def configuring(self, specs: Sequence[QueueSpec]) -> AsyncIterator[list[QueueSpec]]:
-        """Provide the settings to apply. Declarations wait meanwhile, since those settings would undo them."""
+        """Context manager that yields `specs`, changed so that quorum queues store every message durably.
+
+        The caller applies these queue settings inside the `with` block. A client that declares a quorum queue meanwhile
+        waits until the block exits, because the yielded settings would overwrite its declaration.
+        """
         async with self._configuring:
             yield list(map(self._adjusted, specs))
 
     def sweep(self, exists: Callable[[str], bool]) -> None:
-        """Forget the queues whose data is gone."""
+        """Delete the quorum queue records of StoreQueues whose data is gone, according to `exists`."""
         for uid in records.QUORUM.keys(self._table):
             if not exists(uid):
                 records.QUORUM.delete(self._table, uid)

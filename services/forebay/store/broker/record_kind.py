@@ -1,4 +1,4 @@
-"""A kind of record in a `Table`: the prefix of its keys, and the encodings of their rest and of its values."""
+"""A kind of record in a `Table`: its key prefix, and the codecs for its keys and values."""
 
 import json
 from collections.abc import Callable, Iterator
@@ -34,12 +34,18 @@ NAME: Codec[str, str] = Codec(str, str)
 TEXT: Codec[str, bytes] = Codec(str.encode, bytes.decode)
 BYTES: Codec[bytes, bytes] = Codec(bytes, bytes)
 NUMBER: Codec[int, bytes] = Codec(lambda number: b"%d" % number, lambda value: int(value.split()[0]))
-"""A decimal number. It ignores further words."""
+"""Converts an integer to decimal text for storage, and back.
+
+Decoding ignores anything after the first word of the text.
+"""
 
 
 @dataclass(frozen=True)
 class RecordKind(Generic[K, V]):
-    """The records with one prefix. All changes to a table go through a kind, so that each record has a definition."""
+    """Typed access to the records of a key-value table that share one key prefix.
+
+    Every change to a table goes through a `RecordKind`, so that each record has a defined format.
+    """
 
     prefix: str
     key: Codec[K, str]
@@ -50,7 +56,10 @@ class RecordKind(Generic[K, V]):
         table.put(self._stored_key(key), self.value.encode(value))
 
     def put_later(self, table: Table, key: K, value: Callable[[], V]) -> None:
-        """Like `put`, for a value that is computed when the next write starts."""
+        """Set a record whose value is computed later.
+
+        The function `value` is called when the table starts its next write to disk.
+        """
         table.put_later(self._stored_key(key), lambda: self.value.encode(value()))
 
     def delete(self, table: Table, key: K) -> None:
@@ -71,7 +80,7 @@ class RecordKind(Generic[K, V]):
         return None if stored is None else self.value.decode(stored)
 
     def size(self, table: Table, key: K) -> int:
-        """Return the stored size of a value, or 0 if there is no record."""
+        """Return the size in bytes of the value that `table` stores under `key`, or 0 if there is none."""
         return len(table.values.get(self._stored_key(key), b""))
 
     def keys(self, table: Table) -> Iterator[K]:
@@ -79,7 +88,10 @@ class RecordKind(Generic[K, V]):
         return map(self._decode_key, self._stored_keys(table))
 
     def items(self, table: Table) -> Iterator[tuple[K, V]]:
-        """Like `keys`, with the values. The caller must not delete a record that is still to come."""
+        """Yield the key and value of each record of this kind in `table`.
+
+        While iterating, the caller must not delete a record that has not been yielded yet.
+        """
         for stored in self._stored_keys(table):
             yield self._decode_key(stored), self.value.decode(table.values[stored])
 

@@ -37,19 +37,20 @@ from forebay.store.queueing.publishing.topology import Binding
 from forebay.util.qualified_names import split
 
 SINGLE = ""
-"""The key of a kind that has only one record."""
+"""The empty key, used by a kind of record that has just one record and so needs no key."""
 
 
 # Queues
 class StoredQueue(NamedTuple):
-    """The definition of a durable queue that is no StoreQueue."""
+    """The stored definition of a durable queue that is not a StoreQueue."""
 
     id: str
     declaration: pb.QueueDeclaration
     own_id: bool | None
-    """True if the ID was created for the queue. That of adopted data may be the UID of a StoreQueue, which can return.
+    """Whether the queue's data directory has a newly generated ID, rather than that of adopted data.
 
-    It is None in the records of releases before 0.5.0.
+    Data adopted from a StoreQueue may still have that resource's UID as its ID, and a resource with that UID can appear
+    again. The value is None in records written by releases before 0.5.0.
     """
 
     @property
@@ -59,12 +60,12 @@ class StoredQueue(NamedTuple):
 
 
 def declaration_spec(declaration: pb.QueueDeclaration) -> Settings:
-    """Return a declaration as it is stored, also in the spec of an undo copy or a catalog entry."""
+    """Convert a queue declaration to its stored form, which is also used for the retained data of a deleted queue."""
     return {"declaration": MessageToDict(declaration)}
 
 
 def saved_declaration(spec: Settings | None) -> pb.QueueDeclaration | None:
-    """Undo `declaration_spec`. Returns None for the spec of a StoreQueue."""
+    """Return the queue declaration that `declaration_spec` has encoded, or None for a StoreQueue's spec."""
     return _decode_declaration(spec) if spec and "declaration" in spec else None
 
 
@@ -85,13 +86,13 @@ def _decode_queue(value: bytes) -> StoredQueue:
 
 
 QUEUE = RecordKind("queue/", NAME, Codec(_encode_queue, _decode_queue))
-"""By the name of the queue."""
+"""Records of durable declared queues, by queue name."""
 QUORUM = RecordKind("quorum/", NAME, BYTES)
-"""By the ID of a StoreQueue's data that a client has declared as a quorum queue. The value is empty."""
+"""Records of StoreQueues that a client has declared as quorum queues, by the ID of their data. The value is empty."""
 
 
 class RequeuedMessage(NamedTuple):
-    """Identifies a message that waits for a stored delay."""
+    """Identifies a requeued message that waits for a redelivery delay which is stored on disk."""
 
     queue_id: str
     level: int
@@ -104,11 +105,14 @@ def _decode_requeued(key: str) -> RequeuedMessage:
 
 
 REQUEUE = RecordKind("requeue/", Codec(lambda key: "/".join(map(str, key)), _decode_requeued), NUMBER)
-"""The Unix time in milliseconds at which a message's delay ends."""
+"""Records of requeued messages with a delay. The value is the end of the delay in Unix milliseconds."""
 
 
 class Allowance(NamedTuple):
-    """The messages that the queue of a shared subscription may hold in addition to the limits of a session."""
+    """Extra capacity for the queue of an MQTT shared subscription, in messages and bytes.
+
+    It is added to the limits that apply to the queue of a single MQTT session.
+    """
 
     messages: int
     size_bytes: int
@@ -119,59 +123,75 @@ def _decode_allowance(value: bytes) -> Allowance:
 
 
 SHARE = RecordKind("share/", NAME, Codec(lambda allowance: b"%d %d" % allowance, _decode_allowance))
-"""By the name of the queue."""
+"""Stored extra queue capacity of each MQTT shared subscription, by queue name.
+
+The value says by how many messages and bytes the queue may exceed the limits of one MQTT session.
+"""
 DELAYED_BYTES = RecordKind[str, dict[str, int]](
     "delayed-bytes", NAME, Codec(lambda sizes: json.dumps(sizes, sort_keys=True).encode(), json.loads)
 )
-"""The `SINGLE` record with the size of each virtual host's delayed messages."""
+"""The stored total size of each virtual host's delayed messages.
+
+There is just one such record, under the key `SINGLE`.
+"""
 
 
 # Deleted queues
 @dataclass(slots=True)
 class UndoCopy:
-    """A deleted queue. It includes what the queue holds, so that a start need not open it."""
+    """The stored description of a deleted queue whose data is kept so that it can be restored.
+
+    It includes the message count and total size, so that a starting Store need not open the queue's files.
+    """
 
     id: str
     name: str
     immutable: Settings
     spec: Settings
     deleted_at: float = 0.0
-    """Seconds of uptime."""
+    """When the queue was deleted, in seconds of the Store's cumulative uptime."""
     messages: int = 0
     size_bytes: int = 0
     claimed: bool = False
     error: str = ""
-    """Reason that the messages could not be counted."""
+    """Why the deleted queue's messages could not be counted; empty if they were counted."""
 
     @property
     def host(self) -> str:
-        """Its virtual host."""
+        """The virtual host of the deleted queue."""
         return split(self.name)[0]
 
     @property
     def levels(self) -> int:
-        """Its number of priority levels."""
+        """The number of priority levels of the deleted queue."""
         return int(self.immutable.get("maxPriority", 0)) + 1
 
 
 def _decode_undo_copy(value: bytes) -> UndoCopy:
     record = json.loads(value)
-    return UndoCopy(**{each.name: record[each.name] for each in fields(UndoCopy) if each.name in record})
+    return UndoCopy(**{item.name: record[item.name] for item in fields(UndoCopy) if item.name in record})
 
 
 UNDO_COPY = RecordKind("undo/", NAME, Codec(lambda copy: dump_json(asdict(copy)), _decode_undo_copy))
-"""By the ID of the data."""
+"""Records of client-deleted queues whose data is retained, by the ID of their data directory."""
 UNDO_UPTIME = RecordKind[str, float](
     "undo-uptime", NAME, Codec(lambda seconds: str(seconds).encode(), lambda value: float(value.split()[0]))
 )
-"""The `SINGLE` record with the time that `UndoCopy.deleted_at` is compared with."""
+"""The single record with the Store's cumulative uptime in seconds.
+
+The retention of the queues that clients have deleted is measured in this time.
+"""
 
 
 # Exchanges and routes
 EXCHANGE = RecordKind[str, pb.Exchange]("exchange/", NAME, Codec(pb.Exchange.SerializeToString, pb.Exchange.FromString))
-"""By the name of the exchange."""
+"""Records of the declared exchanges that are durable or have had a durable binding, by name."""
 HASH_EXCHANGE = RecordKind("hash-exchange/", NAME, EXCHANGE.value)
-"""Takes the place of `EXCHANGE` for a type with which release 0.3.0 would not start."""
+"""Stored definitions of consistent-hash exchanges, by name.
+
+They have a different key prefix than other exchanges (`EXCHANGE`), because release 0.3.0 would fail to start if it read
+an exchange of this type.
+"""
 
 
 def exchange_kind(exchange_type: str) -> RecordKind[str, pb.Exchange]:
@@ -186,71 +206,102 @@ class Forwarding(NamedTuple):
     from_exchange: bool
     exchange: str
     key: str | None = None
-    """None if each message keeps its own."""
+    """The routing key that messages get on this dead-letter or alternate exchange route.
+
+    If it is None, each message keeps its original routing key.
+    """
 
 
 BINDING = RecordKind[Binding, bytes]("binding/", Codec(json.dumps, lambda key: Binding(*json.loads(key))), BYTES)
-"""The value is that of `encode_owners`, or empty. It stays encoded in memory, where it is much smaller."""
+"""Records of durable bindings.
+
+The value is the result of `encode_owners`, or empty. It stays encoded in memory, where it is much smaller.
+"""
 FORWARDING = RecordKind[Forwarding, bytes](
     "forwarding/", Codec(json.dumps, lambda key: Forwarding(*json.loads(key))), BYTES
 )
-"""The value is that of `encode_owners`."""
+"""Stored routes to dead-letter and alternate exchanges.
+
+Each value lists the users who declared the route, as encoded by `encode_owners`.
+"""
 NO_OWNERS = b"[]"
 
 
 class Owner(NamedTuple):
-    """A user that has created a route, or has repeated one that a user created."""
+    """A user that has created or redeclared a binding, a dead-letter route or an alternate exchange route."""
 
     user: str
-    """Empty for a team whose grant alone decides, until that covers the binding; see `convert_former_owners`."""
+    """The name of the user who owns the route, or "" for an owner converted from release 0.4.0.
+
+    For an owner without a name, only the access grant of its Kubernetes namespace is checked. Such an owner is removed
+    once the grant covers the binding. See `convert_former_owners`.
+    """
     team: str
     permitted: bool = True
-    """By the user's last valid permissions. Deleting a user, or losing its Secret, must not cost a queue messages."""
+    """Whether the user's permissions allowed the route when they were last checked.
+
+    The flag keeps its value if the user is deleted or its Secret is lost. Otherwise those events would suspend the
+    route, and its queue would miss messages.
+    """
 
 
 def encode_owners(owners: Collection[Owner]) -> bytes:
-    """Return the value of a route's record."""
+    """Encode the users who declared a binding or forwarding route as JSON, for storage."""
     return dump_json(owners)
 
 
 @lru_cache(1024)
 def decode_owners(value: bytes) -> tuple[Owner, ...]:
-    """Undo `encode_owners`."""
-    return tuple(Owner(*each[: len(Owner._fields)]) for each in json.loads(value or NO_OWNERS))
+    """Return the users who declared a binding or forwarding route, from their stored JSON form."""
+    return tuple(Owner(*owner[: len(Owner._fields)]) for owner in json.loads(value or NO_OWNERS))
 
 
 def has_former_owners(value: bytes) -> bool:
-    """Return whether release 0.4.0 wrote a binding's value. Its last field says whether an owner was only presumed."""
-    return any(len(each) == 4 and isinstance(each[3], bool) for each in json.loads(value or NO_OWNERS))
+    """Return whether a binding's stored list of owners is in the format of release 0.4.0.
+
+    In that format, each owner has a fourth field that says whether the owner was only presumed.
+    """
+    return any(len(owner) == 4 and isinstance(owner[3], bool) for owner in json.loads(value or NO_OWNERS))
 
 
 def convert_former_owners(value: bytes, *, is_imported: bool) -> list[Owner]:
-    """Return the present owners for a value of release 0.4.0.
+    """Convert a binding's list of owners from the format of release 0.4.0 to the current format.
 
-    That release also made an owner of any user that repeated an imported binding. Such owners are forgotten, but
-    a binding that it has suspended for the lack of their grants must not resume through an upgrade.
+    Release 0.4.0 also made a user an owner for merely redeclaring an imported binding. The conversion drops the names
+    of such users. If they all belong to a namespace that needs an access grant, it keeps a nameless owner for each
+    namespace. A binding that was suspended for lack of a grant therefore stays suspended after the upgrade.
     """
     owners = list(decode_owners(value))
     if not (is_imported or any(presumed or not user for user, *_, presumed in json.loads(value))):
         return owners
-    teams = sorted({each.team for each in owners})
+    teams = sorted({owner.team for owner in owners})
     return [Owner("", team) for team in teams] if all(teams) else []
 
 
 # Publishers
 PUBLISHER = RecordKind("publisher/", NAME, TEXT)
-"""By the name of the publisher. The value is its last owner, or empty for a stream without one."""
+"""Stored records that map each publisher name to the owner ID of the last stream that used the name.
+
+The owner ID identifies the publishing client. It is empty if the stream did not send one.
+"""
 
 
 # Imports
 DIGEST_BYTES = 16
 DIFFERS, RENEWING = b"differs", b"renewing"
-"""Values of `IMPORT_ENTRY`: no entry has taken effect yet, or one has, but its bindings are still to do."""
+"""Special values of the `IMPORT_ENTRY` record, which tracks an imported queue or exchange.
+
+`DIFFERS` means that the object conflicts with its StoreImport entry, and no entry has taken effect yet. `RENEWING`
+means that the import has declared the object again, but has not yet restored its bindings.
+"""
 _DIGEST: Codec[bytes, str] = Codec(bytes.hex, bytes.fromhex)
 
 
 def import_digest(*identity: object) -> bytes:
-    """Return what identifies an imported object, or its settings, in the records."""
+    """Return a short hash of the given values.
+
+    Stored import records use such hashes to identify a queue, exchange or binding, or its settings.
+    """
     return sha256(json.dumps(identity).encode()).digest()[:DIGEST_BYTES]
 
 
@@ -259,6 +310,13 @@ def _split_digests(value: bytes) -> list[bytes]:
 
 
 IMPORTED = RecordKind("imported/", _DIGEST, Codec(b"".join, _split_digests))
-"""The digests of objects that have been imported, by the first of them."""
+"""Stored records of which queues, exchanges and bindings have been imported.
+
+Each record holds a list of hashes, one for each object. The first hash in the list is also the record's key.
+"""
 IMPORT_ENTRY = RecordKind("import-entry/", _DIGEST, BYTES)
-"""By the digest of a queue or exchange. The value is the digest of the entry that took effect."""
+"""Stored records of which StoreImport entry is in effect for each imported queue or exchange.
+
+The key is a hash of the object's type and name. The value is a hash of the entry's settings, or else `DIFFERS` or
+`RENEWING`.
+"""

@@ -1,4 +1,4 @@
-"""Publish requests, whose senders number their messages and get every outcome, and how they share a batch. No I/O."""
+"""gRPC publish requests, and their merging into one batch. No I/O."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -17,13 +17,22 @@ class Request:
 
     messages: Messages
     confirm: PendingConfirm
-    """It has the number of the first message and the size of all, and receives their outcomes."""
+    """Collects the result, such as confirmed or refused, of each message in the request.
+
+    It also has the first message's sequence number, and the total size of the messages.
+    """
     numbering: Numbering | None
-    """None unless they are deduplicated by the name of their stream."""
+    """The publisher name and deduplication state of the stream that sent this request.
+
+    It is None if the messages are not deduplicated by that stream's publisher name.
+    """
 
 
 def merge(requests: Sequence[Request]) -> Messages:
-    """Return one batch with the messages of requests. If there are several, each must have its `targets`."""
+    """Combine the messages of several gRPC publish requests into one batch.
+
+    If there is more than one request, each must already have its target queues in `targets`.
+    """
     runs = []
     start = 0
     for request in requests:
@@ -44,7 +53,7 @@ def merge(requests: Sequence[Request]) -> Messages:
 
 
 def share_outcomes(confirms: Sequence[PendingConfirm], batch: PendingConfirm) -> None:
-    """Give the confirms of merged requests their parts of the batch's outcomes."""
+    """Give each publish request the outcomes of its own messages, out of those of the merged `batch`."""
     start = 0
     for confirm in confirms:
         confirm.adopt(start, batch)

@@ -1,4 +1,4 @@
-"""Stores the delays of requeued messages in the table, so that they outlast a restart or failover."""
+"""Stores the delays of requeued messages durably, so that they outlast a restart or failover."""
 
 from collections.abc import Callable, Iterator, Sequence
 
@@ -8,7 +8,7 @@ from forebay.store.broker.table import Table
 
 
 class RequeueDelays:
-    """The `StoredDelays` of one durable queue."""
+    """Stores the redelivery delays of one durable queue's requeued messages. It implements `StoredDelays`."""
 
     __slots__ = ("_table", "_uid", "due")
 
@@ -19,21 +19,21 @@ class RequeueDelays:
 
     @classmethod
     def load(cls, table: Table) -> dict[str, "RequeueDelays"]:
-        """Return the delays in a table, by queue ID."""
+        """Read the stored redelivery delays of all queues from `table`, and return them by queue ID."""
         queues: dict[str, RequeueDelays] = {}
         for (uid, level, seq), due_ms in REQUEUE.items(table):
             queues.setdefault(uid, cls(table, uid)).due[level, seq] = due_ms
         return queues
 
     def save(self, spans: Sequence[Span], due_ms: int, done: Callable[[], None]) -> None:
-        """See `StoredDelays`."""
+        """Record delays, and call `done` when they are durable."""
         for message, key in self._keys(spans):
             self.due[message] = due_ms
             REQUEUE.put(self._table, key, due_ms)
         self._table.when_durable(done)
 
     def forget(self, spans: Sequence[Span]) -> None:
-        """See `StoredDelays`."""
+        """Delete the stored redelivery delays of the messages in these sequence ranges."""
         for message, key in self._keys(spans):
             if self.due.pop(message, None) is not None:
                 REQUEUE.delete(self._table, key)

@@ -1,4 +1,4 @@
-"""Remembers who created each route, and suspends it while none of them has the access that it needs."""
+"""Remembers the users who created each route, and suspends it while none of them has the required access."""
 
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
@@ -18,9 +18,12 @@ from forebay.store.queueing.publishing.topology import Binding, Topology
 log = structlog.stdlib.get_logger(__name__)
 
 MAX_OWNERS = 8
-"""A route remembers this many of its latest owners."""
+"""Maximum number of users recorded as having declared one binding or forwarding route.
+
+The most recent ones are kept.
+"""
 MAX_NAMED = 10
-"""A warning names this many routes."""
+"""Maximum number of routes named in one warning."""
 
 Route = Binding | Forwarding
 
@@ -29,29 +32,39 @@ Owners = tuple[Owner, ...]
 
 
 class Access(NamedTuple):
-    """The configuration by which routes are judged."""
+    """The Store's current users and the access grants of Kubernetes namespaces.
+
+    They decide whether the bindings and forwarding routes that clients have declared are still permitted.
+    """
 
     users: Mapping[str, Principal]
-    """The valid ones, by name."""
+    """The valid users, by name."""
     grants: Collection[Grant] = ()
     configured: Collection[str] = ()
-    """The names of further users that exist, but are invalid."""
+    """The names of all users in the configuration, even those whose definition is invalid.
+
+    An invalid user thus does not count as deleted.
+    """
 
 
 class Verdict(NamedTuple):
-    """The state of a route that has had owners."""
+    """The result of checking a binding or forwarding route against the present access of the users who created it."""
 
     route: Route
     owners: Owners
     suspended: bool
     orphaned: bool
-    """Whether all owners have been deleted. Suspending such a route would drop the messages of others."""
+    """Whether all users who created the route have been deleted.
+
+    This alone does not suspend the route, because the applications that depend on it would lose messages.
+    """
 
 
 class RouteOwners:
-    """The judge of bindings, dead-letter exchanges and alternate exchanges.
+    """Suspends bindings and dead-letter or alternate exchange routes whose creators have lost access.
 
-    A route of an import, an unrestricted client or an unknown creator has no owners, and is never suspended.
+    The users who created a route are its owners. A route has no owners if it was created by a StoreImport or by a
+    client without access restrictions, or if its creator is unknown. Such a route is never suspended.
     """
 
     def __init__(self, exchanges: Exchanges, topology: Topology) -> None:
@@ -66,7 +79,7 @@ class RouteOwners:
         self._reported: list[Route] = []
 
     def load(self, is_imported: Callable[[Binding], bool]) -> None:
-        """Convert the records of release 0.4.0."""
+        """Convert the stored owners of bindings from the format of release 0.4.0 to the current one."""
         bindings = self._kinds[Binding]
         for binding in bindings.routes():
             record = bindings.record(binding)
@@ -74,12 +87,20 @@ class RouteOwners:
                 self._store(binding, records.convert_former_owners(record, is_imported=is_imported(binding)))
 
     def created(self, route: Route, principal: Principal, *, durable: bool) -> None:
-        """Record the client that was allowed to create a route."""
+        """Record the user who has created a binding or forwarding route as its owner.
+
+        If the client has no access restrictions, the route gets no owner.
+        """
         owners = [Owner(principal.name, principal.team)] if principal.restricted else []
         self._store(route, owners, durable=durable)
 
     def repeated(self, route: Route, principal: Principal) -> None:
-        """Record a client that has declared an existing route. The route resumes if that client may use it."""
+        """Update which users own a binding or forwarding route when a client declares it again.
+
+        If the client has no access restrictions, all owners are removed. Otherwise its user is added as an owner,
+        provided that the route already has owners and the user's permissions allow it. In both cases, a suspended route
+        is resumed.
+        """
         kind = self._kind(route)
         owners = self._owners(route)
         owner = Owner(principal.name, principal.team)
@@ -88,12 +109,16 @@ class RouteOwners:
         elif not (owners and kind.is_permitted(route, principal)):
             return
         elif owner not in owners:
-            others = [each for each in owners if each.user != owner.user]
+            others = [other for other in owners if other.user != owner.user]
             self._store(route, [*others, owner][-MAX_OWNERS:])
         kind.suspend(route, suspended=False)
 
     def judge(self, access: Access) -> list[Verdict]:
-        """Return the state that a configuration gives each route with owners. It changes nothing."""
+        """Check bindings and forwarding routes against the users and grants in `access`, without changing anything.
+
+        Return a verdict for each route whose creators are recorded. It says whether the route would be suspended, and
+        whether all of its creators have been deleted.
+        """
         # The record of an owner has the result for its last permissions, so only changed users are checked again.
         changed = {name: user for name, user in access.users.items() if self._versions.get(name) != _version(user)}
         grants = {grant.namespace: grant for grant in access.grants}
@@ -106,19 +131,25 @@ class RouteOwners:
         ]
 
     def preview(self, access: Access) -> list[Degradation]:
-        """Return the `problems` that `review` would leave."""
+        """Return the warnings about suspended or orphaned routes that these users and grants would cause.
+
+        Nothing is changed.
+        """
         return self._describe(self.judge(access))
 
     def review(self, access: Access) -> None:
-        """Suspend and resume routes, if the users or grants have changed."""
+        """Suspend the routes whose creators have lost access, and resume those whose creators have regained it.
+
+        It does nothing if the users and access grants are the same as in the last call.
+        """
         versions = {name: _version(user) for name, user in access.users.items()}
         reviewed = versions, list(access.grants), {*access.users, *access.configured}
         if reviewed == (self._versions, self._grants, self._existing):
             return
         verdicts = self.judge(access)
         self._versions, self._grants, self._existing = reviewed
-        self._reported = [each.route for each in verdicts if each.suspended or each.orphaned]
-        stopped = [each for each in verdicts if each.suspended and not self._kind(each.route).is_suspended(each.route)]
+        self._reported = [verdict.route for verdict in verdicts if verdict.suspended or verdict.orphaned]
+        stopped = [item for item in verdicts if item.suspended and not self._kind(item.route).is_suspended(item.route)]
         for problem in self._describe(stopped):
             log.warning("routes suspended", reason=problem.reason, problem=problem.message)
         for route, owners, suspended, _ in verdicts:
@@ -127,21 +158,28 @@ class RouteOwners:
                 self._store(route, owners)
 
     def problems(self) -> list[Degradation]:
-        """Return the warnings about the routes that are suspended or orphaned now."""
+        """Return warnings about the bindings and forwarding routes that are suspended or orphaned.
+
+        A route is suspended if its creators have lost access, and orphaned if they have all been deleted.
+        """
         return self._describe(map(self._present_state, self._reported))
 
     def _present_state(self, route: Route) -> Verdict:
-        """Clients may have repeated or deleted the route since the review."""
+        """Return whether a binding or forwarding route is suspended now, and whether its creators are deleted.
+
+        This is looked up afresh, because clients may have redeclared or deleted the route since the last permission
+        check.
+        """
         owners = self._owners(route)
         is_suspended = bool(owners) and self._kind(route).is_suspended(route)
         return Verdict(route, owners, is_suspended, _are_deleted(owners, self._existing))
 
     def _describe(self, verdicts: Iterable[Verdict]) -> list[Degradation]:
         groups = defaultdict[Wording, list[Verdict]](list)
-        for each in verdicts:
-            kind = self._kind(each.route)
-            if (each.suspended or each.orphaned) and not kind.is_configured(each.route):
-                groups[kind.suspended if each.suspended else kind.orphaned].append(each)
+        for verdict in verdicts:
+            kind = self._kind(verdict.route)
+            if (verdict.suspended or verdict.orphaned) and not kind.is_configured(verdict.route):
+                groups[kind.suspended if verdict.suspended else kind.orphaned].append(verdict)
         return [
             Degradation(wording.reason, f"{wording.problem}: {self._named(group)}. {wording.remedy}")
             for wording, group in sorted(groups.items(), key=lambda item: (not item[1][0].suspended, item[0].reason))
@@ -177,23 +215,23 @@ def _verdict(
     def is_granted(team: str) -> bool:
         return team in grants and kind.is_granted(route, grants[team])
 
-    if any(not each.user and is_granted(each.team) for each in owners):
+    if any(not owner.user and is_granted(owner.team) for owner in owners):
         return Verdict(route, (), suspended=False, orphaned=False)
     owners = tuple(
-        Owner(each.user, user.team, kind.is_permitted(route, user)) if (user := changed.get(each.user)) else each
-        for each in owners
+        Owner(old.user, user.team, kind.is_permitted(route, user)) if (user := changed.get(old.user)) else old
+        for old in owners
     )
     # Deleted users count only while there are no other owners.
-    remaining = [each for each in owners if each.user in existing]
-    suspended = not any(each.permitted and (not each.team or is_granted(each.team)) for each in remaining or owners)
+    remaining = [owner for owner in owners if owner.user in existing]
+    suspended = not any(one.permitted and (not one.team or is_granted(one.team)) for one in remaining or owners)
     if suspended and remaining:
         # The revocation extends to the deleted owners, so that deleting the remaining ones cannot undo it.
-        owners = tuple(each._replace(permitted=False) if _are_deleted((each,), existing) else each for each in owners)
+        owners = tuple(one._replace(permitted=False) if _are_deleted((one,), existing) else one for one in owners)
     return Verdict(route, owners, suspended, _are_deleted(owners, existing))
 
 
 def _are_deleted(owners: Owners, existing: Collection[str]) -> bool:
-    return bool(owners) and all(each.user and each.user not in existing for each in owners)
+    return bool(owners) and all(owner.user and owner.user not in existing for owner in owners)
 
 
 def _version(user: Principal) -> tuple[Principal, int]:

@@ -1,4 +1,7 @@
-"""The operations of one client, with the checks of its permissions. Names are qualified."""
+"""Performs one client's broker operations, such as declaring a queue, and checks its permissions.
+
+Queue and exchange names include their virtual host.
+"""
 
 import asyncio
 import secrets
@@ -29,12 +32,15 @@ RESERVED = "amq."
 
 
 class Session:
-    """A connection or a gRPC call. Methods raise `ServiceError`s, which each protocol translates."""
+    """Performs one client's broker operations, such as declaring queues, and checks its permissions.
+
+    A session stands for a connection or a gRPC call. Methods raise `ServiceError`s, which each protocol translates.
+    """
 
     __slots__ = ("_certificate", "_owned", "_peer", "broker", "principal")
 
     def __init__(self, broker: Broker, principal: Principal, peer: str = "", certificate: str = "") -> None:
-        """The client's address and the name in its certificate identify it in the log."""
+        """Create a session. `peer` (the client's address) and `certificate` (its name) identify it in the log."""
         self._peer = peer
         self._certificate = certificate
         self.broker = broker
@@ -42,7 +48,7 @@ class Session:
         self._owned: set[DeclaredQueue] = set()
 
     def close(self) -> None:
-        """Delete its exclusive queues."""
+        """Delete the session's exclusive queues."""
         for queue in list(self._owned):
             self.broker.queues.delete(queue, "exclusive")
 
@@ -66,7 +72,7 @@ class Session:
             raise self._denied(permission, f"the topic '{key:.255}' of {describe('exchange', exchange.name)}")
 
     def _check_forwarding(self, exchange: str) -> None:
-        """Refuse a detour around the client's topic permissions."""
+        """Raise `PermissionDeniedError` if forwarding to an exchange would bypass the client's topic permissions."""
         if not self.principal.may_forward_to(exchange):
             raise self._denied(WRITE, f"all topics of {describe('exchange', exchange)}")
 
@@ -85,7 +91,10 @@ class Session:
             raise PermissionDeniedError(f"user_id is '{user_id}', but the login is '{self.principal.name}': omit it")
 
     def check_migration(self, queue: str) -> None:
-        """Raise `ServiceError` unless the client may fill a queue with messages of any sender, route and history."""
+        """Raise `ServiceError` unless the client may migrate messages into a queue.
+
+        Such messages can state any sender, route and dead-letter history.
+        """
         if not self.principal.may_administer(split(queue)[0]):
             problem = f"user '{self.principal.name}' may not move messages into {describe('queue', queue)}"
             remedy = "give the StoreUser the tag administrator, and permissions in that vhost"
@@ -94,7 +103,7 @@ class Session:
 
     @property
     def can_delay(self) -> bool:
-        """Whether a delayed message may be published without `prepare_delay`."""
+        """Whether the internal queue for delayed messages exists. If not, await `prepare_delay` first."""
         return self.broker.delayed.process is not None
 
     async def prepare_delay(self) -> None:
@@ -103,7 +112,11 @@ class Session:
             await asyncio.shield(self.broker.delayed.open())
 
     def publisher_name(self, name: str) -> str:
-        """Return the name for deduplication. A user must not turn the messages of another into duplicates."""
+        """Return the publisher name under which this client's messages are deduplicated.
+
+        For a user with restricted permissions, `name` is prefixed with the user's name. Otherwise one user could
+        publish under another's name, and cause that user's messages to be dropped as duplicates.
+        """
         return f"{quote(self.principal.name, safe='')}/{name}" if name and self.principal.restricted else name
 
     # Queues
@@ -117,14 +130,21 @@ class Session:
         return self.broker.queue(name)
 
     def claimable(self, name: str) -> Queue:
-        """Like `queue`, for a claim or a release. To end or take over the claim of another takes more than reading."""
+        """Return a queue after checking that the client may take or end an exclusive claim on it.
+
+        A claim makes one reader the queue's only consumer. If another user holds the claim, the client also needs the
+        configure permission.
+        """
         queue = self.queue(name)
         if queue.claiming_user not in (None, self.principal.name) and not self.principal.may(CONFIGURE, name):
             raise self._denied(CONFIGURE, f"{describe('queue', name)}, which another user has claimed")
         return queue
 
     def inspect(self, name: str) -> Queue:
-        """Like `queue`, also for set-aside letters. Unrestricted clients also get exclusive and delay queues."""
+        """Return a queue to inspect, which may be the queue of dead letters that no target accepted.
+
+        Unrestricted clients also get exclusive queues and the queue of delayed messages.
+        """
         if is_set_aside_queue(name):
             return self._set_aside_queue(name)
         if self.principal.restricted:
@@ -142,7 +162,10 @@ class Session:
         return self.broker.set_aside.by_name[name]
 
     async def resend(self, name: str, source: str, count: int) -> pb.ResendResponse:
-        """See `Broker.resend`. A `source` without a virtual host is in that of the letters."""
+        """Resend messages from `name`, a queue of dead letters that no target accepted; see `Broker.resend`.
+
+        A `source` that names no virtual host is in the virtual host of `name`.
+        """
         if not is_set_aside_queue(name):
             raise arguments.invalid("queue", name, f"{SET_ASIDE} or {KEPT}; for another queue, use `store replay`")
         self._set_aside_queue(name)
@@ -178,7 +201,11 @@ class Session:
         return process
 
     async def _create_queue(self, declaration: pb.QueueDeclaration) -> None:
-        """Record the owner first, so that neither a crash nor a client that hangs up leaves a route without one."""
+        """Create a queue from a client's declaration.
+
+        If the queue has a dead-letter exchange, the client's user is first recorded as the owner of that route. A crash
+        or disconnect therefore cannot leave the route without an owner whose permissions can be checked.
+        """
         forget = partial(self.broker.exchanges.forget_forwarding, declaration.name, from_exchange=False)
         forget()
         if route := _dead_letter_route(declaration):
@@ -192,7 +219,10 @@ class Session:
             raise
 
     async def create_private_queue(self, name: str) -> Queue:
-        """Create a temporary queue for the protocol's own use, which needs no permission."""
+        """Create an exclusive, auto-delete queue that a protocol handler needs, such as a reply queue.
+
+        The client's permissions are not checked.
+        """
         await self.broker.queues.create(pb.QueueDeclaration(name=name, exclusive=True, auto_delete=True), self._owned)
         return self.queue(name, None)
 
@@ -245,7 +275,10 @@ class Session:
         return status.ready
 
     async def purge(self, queue: Queue) -> int:
-        """Delete the ready messages of a queue from `queue` or `inspect`, and return their number."""
+        """Delete a queue's messages that no consumer holds, log the purge, and return the number deleted.
+
+        The `queue` object must come from this session's `queue` or `inspect` method, which check permissions.
+        """
 
         async def purge_and_record() -> int:
             removed = await queue.purge()
@@ -347,7 +380,7 @@ class Session:
         return binding
 
     def _split(self, name: str) -> tuple[str, str]:
-        """Validate the name of a new queue or exchange."""
+        """Validate the qualified name of a new queue or exchange, and return its virtual host and local name."""
         host, local = split(name)
         if qualify(host, arguments.short_text("name", local)) != name:
             raise arguments.invalid("name", name, repr(local))

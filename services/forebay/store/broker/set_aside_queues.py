@@ -1,4 +1,4 @@
-"""Creates and recovers the queues in which dead letters are set aside."""
+"""Creates and recovers the queues that keep ("set aside") the dead letters that no target accepted."""
 
 import asyncio
 from collections.abc import Callable, Iterator
@@ -22,26 +22,34 @@ from forebay.util.qualified_names import qualify, split
 log = structlog.stdlib.get_logger(__name__)
 
 GROWTH, MIN_GROWTH_BYTES = 0.02, 64 << 10
-"""`SET_ASIDE` asks for a measurement when it has grown by this part, so that a flood gives way before it is stopped."""
+"""Change in the size of a queue of undeliverable dead letters that triggers a disk measurement.
+
+The values are a fraction, and a minimum in bytes. Measuring lets old dead letters be dropped before a flood blocks
+publishers.
+"""
 OPENING_SECONDS = 10.0
-"""Time for which other letters wait behind those whose queue is being created."""
+"""Maximum seconds that dead letters wait for the creation of the queue for undeliverable ones.
+
+It is also the minimum interval between attempts to create that queue.
+"""
 
 
 class SetAsideQueues:
-    """The queues of all virtual hosts, and the `Holder` of the letters in `SET_ASIDE`.
+    """Manages the queues, in all virtual hosts, that keep the dead letters which no target accepted.
 
-    Each is recorded like a declared queue, so that a pod of release 0.4.0 keeps it after a failover.
+    It implements `Holder`, so the Store can ask it to drop these messages to free disk space. Each queue's definition
+    is stored in the format of a client-declared queue, so that a pod of release 0.4.0 keeps the queue after a failover.
     """
 
     def __init__(self, hub: QueueHub, table: Table, clock: Clock) -> None:
         self.by_name: dict[str, QueueProcess] = {}
         self.on_growth: Callable[[], None] = lambda: None
-        """Measures the disk space."""
+        """Callback that measures the disk space after a queue of undeliverable dead letters has changed in size."""
         self._hub = hub
         self._table = table
         self._clock = clock
         self._opening: dict[str, tuple[asyncio.Task[None], float]] = {}
-        """Each creation in progress, with the time of its start."""
+        """The task that creates each queue for undeliverable dead letters, and its start time, by name."""
         self._closed = False
         hub.listeners.started.append(self._watch)
 
@@ -59,13 +67,16 @@ class SetAsideQueues:
             live.readers.append(note_arrival)
 
     async def load(self) -> None:
-        """Start the queues in the table."""
+        """Start the queues of undeliverable dead letters whose definitions are stored."""
         for name in QUEUE.keys(self._table):
             if is_set_aside_queue(name):
                 self._register(await self._start(name, QUEUE.read(self._table, name).id))
 
     def prepare(self, name: str) -> bool:
-        """Begin to create a queue, unless it exists. Returns whether it is likely to be ready in a moment."""
+        """Start creating the queue `name` for undeliverable dead letters, unless it exists.
+
+        Return whether its creation is under way and likely to finish soon, so that dead letters should wait for it.
+        """
         if name in self.by_name or self._closed:
             return False
         now = self._clock.monotonic()
@@ -97,24 +108,26 @@ class SetAsideQueues:
         self._hub.set_name(process.spec.name, process)
 
     def sizes(self) -> dict[str, int]:
-        """Return the bytes of the letters that may give way, by virtual host."""
-        return {split(name)[0]: each.ready_bytes for name, each in self.by_name.items() if split(name)[1] == SET_ASIDE}
+        """Return the bytes of undeliverable dead letters that may be dropped to free disk space, by virtual host."""
+        return {
+            split(name)[0]: queue.ready_bytes for name, queue in self.by_name.items() if split(name)[1] == SET_ASIDE
+        }
 
     def may_drop(self, host: str) -> bool:
-        """Return whether a virtual host has such a queue."""
+        """Return whether a virtual host has a queue of undeliverable dead letters that may be dropped."""
         return qualify(host, SET_ASIDE) in self.by_name
 
     async def free(self, host: str, size: Callable[[], int]) -> None:
-        """Drop the oldest letters of the queues that have set aside the most."""
+        """Free disk space by dropping the oldest undeliverable dead letters of the source queues that have the most."""
         await self.by_name[qualify(host, SET_ASIDE)].shed(size, _queue_of)
 
     def degradations(self) -> Iterator[Degradation]:
-        """Yield a warning if any letters are set aside."""
+        """Yield a warning if there are dead letters that no target has accepted."""
         holders = {name: process for name, process in self.by_name.items() if process.ready_messages}
         if not holders:
             return
         problem = f"dead letters that no target took are in {', '.join(sorted(holders)[:3])}"
-        if dropped := sum(each.live.core.counters.dropped for each in holders.values() if each.live):
+        if dropped := sum(queue.live.core.counters.dropped for queue in holders.values() if queue.live):
             problem += f", and {dropped} older ones were dropped for lack of space"
         remedy = "repair their target and run `forebay store resend`, or purge them"
         yield Degradation("DeadLettersSetAside", f"{problem}: {remedy}")

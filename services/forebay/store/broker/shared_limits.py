@@ -1,4 +1,4 @@
-"""Gives the queue of a shared subscription the limits of a session."""
+"""Applies the length limits of an MQTT session to the queue of each MQTT shared subscription."""
 
 from contextlib import suppress
 from dataclasses import dataclass, replace
@@ -15,21 +15,27 @@ from forebay.store.queueing.live_queue import LiveQueue, QueueListeners
 from forebay.store.queueing.queue_process import QueueProcess
 
 BURST_FACTOR = 10
-"""A connected group may exceed a low limit by this factor, since a burst is queued before any member has its turn."""
+"""Factor by which a shared subscription with connected members may exceed a low message limit.
+
+A burst is queued before any member can consume it.
+"""
 MAX_BURST = 100_000
 
 
 class GroupOwner(Protocol):
-    """The side of the protocol that has shared subscriptions."""
+    """The MQTT server, as seen by the code that limits the queues of shared subscriptions.
+
+    It provides the MQTT settings, and counts dropped messages.
+    """
 
     settings: MqttSettings
 
     def count_group_overflow(self, queue: str, count: int) -> None:
-        """Count messages that were dropped because a group's queue is full."""
+        """Count messages that were dropped because the queue of an MQTT shared subscription is full."""
         ...
 
     def count_group_offline(self) -> None:
-        """Count a message that was dropped because no member of a group is connected."""
+        """Count a message that was dropped because no member of its MQTT shared subscription is connected."""
         ...
 
 
@@ -41,11 +47,14 @@ class _Group:
 
 
 class SharedLimits:
-    """A queue may hold its allowance, and as much as a session in addition.
+    """Sets the length limits of the queues of MQTT shared subscriptions.
 
-    The allowance is the backlog at the last start, join or leave, so that none of these drops a message. It never grows
-    beyond a burst and the messages in flight, or a member that keeps reconnecting would lift the limit. Only the first
-    one can be larger, which keeps the backlog of a release without limits.
+    Each queue gets the limits of one MQTT session plus an allowance. The allowance is set to the queue's backlog when
+    the queue starts and when a subscriber joins or leaves, so that these events drop no messages.
+
+    The allowance never grows beyond the permitted burst size plus the unacknowledged messages. Otherwise a subscriber
+    that keeps reconnecting could raise the limits without end. Only a queue's first allowance can be larger, which
+    preserves a backlog left by a release that had no limits.
     """
 
     def __init__(self, owner: GroupOwner, queues: DeclaredQueues, table: Table, listeners: QueueListeners) -> None:
@@ -54,12 +63,15 @@ class SharedLimits:
         self._table = table
         self._groups: dict[str, _Group] = {}
         self._changed: set[str] = set()
-        """The queues that have started, dropped messages or got new settings."""
+        """Names of the shared subscription queues that the next `update` must look at.
+
+        They have started, dropped messages or got new settings.
+        """
         listeners.started.append(self._note_change)
         listeners.overflowed.append(self._note_change)
 
     def watch(self, name: str) -> None:
-        """Limit a queue from the next `update` on, if it exists."""
+        """Have the next `update` set the length limits of this shared subscription's queue, if it exists."""
         if declared := self._queues.by_name.get(name):
             self._changed.add(name)
             if name not in self._groups or self._groups[name].queue is not declared.process:
@@ -70,19 +82,25 @@ class SharedLimits:
             self._changed.add(live.core.spec.name)
 
     def forget(self, name: str) -> None:
-        """Handle the removal of a queue."""
+        """Stop tracking the queue of a removed shared subscription, and delete its stored extra capacity."""
         self._groups.pop(name, None)
         SHARE.delete(self._table, name)
 
     def members_change(self, queue: Queue, difference: int) -> None:
-        """Call it before a member joins (1) or leaves (-1), because the messages that it returns need room."""
+        """Update the limits of a shared subscription's queue just before a subscriber joins or leaves.
+
+        `difference` is 1 for a join and -1 for a leave. The new limits leave room for messages that are requeued.
+        """
         group = self._groups.get(queue.spec.name)
         if group and group.queue is queue:
             group.is_measured = False
             self._apply(group, difference)
 
     def update(self) -> None:
-        """Set the limits of the queues that have changed, and count their drops."""
+        """Recompute the length limits of the shared subscription queues that have changed.
+
+        Also report how many messages each of these queues has dropped since its last update.
+        """
         for name in list(self._changed):
             self._changed.remove(name)
             if group := self._groups.get(name):
@@ -124,7 +142,10 @@ class SharedLimits:
         SHARE.put(self._table, name, Allowance(count, size))
 
     def admits_qos_0(self, name: str) -> bool:
-        """Return whether a member is connected and the queue is less than half full. Otherwise count a drop."""
+        """Return whether a shared subscription's queue accepts a QoS 0 message, and count a drop if not.
+
+        A member must be connected, and the queue less than half full.
+        """
         if name not in self._queues.by_name:
             return False
         queue = self._queues.by_name[name].process

@@ -24,24 +24,30 @@ from forebay.store.queueing.publishing.session import HubPublisher
 
 MAX_BATCH_BYTES = 1 << 20
 MAX_MERGED_MESSAGES, MAX_MERGED_BYTES = 16, 16 << 10
-"""A larger request is worth a batch of its own."""
+"""Maximum message count and size of a request that is merged with others. A larger one gets its own batch."""
 
 
 class Sender(Protocol):
-    """Receives the outcomes of its messages, in publish order."""
+    """A client of `SharedPublisher`, which is told in publish order whether its messages were stored."""
 
     @property
     def independent(self) -> bool:
-        """Whether only its own messages are ordered. All other senders share one order."""
+        """Whether this sender's confirms may be reported without waiting for those of other senders.
+
+        The senders for which it is False get their confirms in one common publish order.
+        """
         ...
 
     def confirm(self, count: int, refusal: str | None) -> None:
-        """Handle the outcome of the next messages: None if every target has stored them, or else the reason."""
+        """Receive the result for this sender's next `count` published messages.
+
+        `refusal` is the reason why they were refused, or None if every target queue has stored them.
+        """
         ...
 
 
 class Origin(NamedTuple):
-    """The identity by which queues deduplicate a message; see `pb.Origin`."""
+    """The publisher name and sequence number by which queues deduplicate a message; see `pb.Origin`."""
 
     publisher: str
     number: int
@@ -49,7 +55,7 @@ class Origin(NamedTuple):
 
 
 class OnConfirm:
-    """The `Sender` of a single message."""
+    """Adapts a callback to the `Sender` interface, to receive the outcome of one published message."""
 
     __slots__ = ("_done",)
     independent = False
@@ -58,17 +64,20 @@ class OnConfirm:
         self._done = done
 
     def confirm(self, count: int, refusal: str | None) -> None:
-        """See `Sender`."""
+        """Pass the message's outcome to the callback: None if it was stored, or else why it was refused."""
         self._done(refusal)
 
 
 @dataclass(slots=True)
 class _Share:
-    """Consecutive messages of one sender in a batch."""
+    """The part of a merged publish batch that came from one sender: `count` messages from index `start`."""
 
     sender: Sender
     order: Sender | None
-    """The sender, if it is independent."""
+    """The key of the FIFO in which these messages wait for their confirms to be reported.
+
+    It is the sender itself if the sender has its own FIFO (see `Sender.independent`), or None for the common FIFO.
+    """
     start: int
     count: int
     outcomes: PendingConfirm | None = None
@@ -79,7 +88,7 @@ _TARGETS = itemgetter(3)
 
 
 class SharedPublisher:
-    """One publisher session for many senders. A batch costs far more than a message."""
+    """Batches the messages of many senders through one publisher session, because each batch has a high fixed cost."""
 
     def __init__(self, hub: QueueHub, loop_pass: LoopPass) -> None:
         self._hub = hub
@@ -89,9 +98,12 @@ class SharedPublisher:
         self._pending_bytes = 0
         self._origins: list[Origin] = []
         self._requests: dict[Hashable, Request] = {}
-        """The pending requests, by their order; see `publish_request`."""
+        """The gRPC requests that wait to be merged into a batch, by the `order` given to `publish_request`."""
         self._unconfirmed: dict[Sender | None, deque[_Share]] = defaultdict(deque)
-        """By `_Share.order`."""
+        """FIFOs of the published messages whose confirms have not been reported to their senders yet.
+
+        A sender that is `independent` has its own FIFO. All other senders share the one under the key None.
+        """
         self._finished: deque[_Share] = deque()
         self._reporting = False
         self._waiting: dict[Callable[[], None], None] = {}
@@ -112,11 +124,14 @@ class SharedPublisher:
         self._waiting[resume] = None
 
     def cancel_wait(self, resume: Callable[[], None]) -> None:
-        """Undo `wait`."""
+        """Cancel a callback that was registered with `wait`."""
         self._waiting.pop(resume, None)
 
     def resume(self) -> None:
-        """Let the waiting senders continue, in order, for as long as there is capacity."""
+        """Resume the senders that wait for congestion to end, oldest first.
+
+        Stop if publishing becomes congested again.
+        """
         while self._waiting and not self.congested:
             resume = next(iter(self._waiting))
             del self._waiting[resume]
@@ -130,7 +145,11 @@ class SharedPublisher:
         targets: tuple[str, ...],
         origin: Origin | None = None,
     ) -> None:
-        """Add a routed message. `attributes` has at least its `transient`, `priority`, `ttl_ms` and `delay_ms`."""
+        """Add a message to the next publish batch, for the queues named in `targets`.
+
+        `content` is the serialized message. `attributes` is a parsed copy that must have at least the fields
+        `transient`, `priority`, `ttl_ms` and `delay_ms`.
+        """
         if origin:
             last = self._origins[-1] if self._origins else None
             if not (last and last.publisher == origin.publisher and last.number < origin.number):
@@ -146,9 +165,10 @@ class SharedPublisher:
             self.flush()
 
     def publish_request(self, request: Request, order: Hashable) -> None:
-        """Add messages that are not routed yet. Raises `InvalidArgumentError`, and adds none, if one is malformed.
+        """Route the messages of a gRPC publish request, and add them to a batch.
 
-        Requests with an equal `order` reach the queues in separate batches, and in the order of the calls.
+        Requests with the same `order` value are never merged into one batch, and reach the queues in the order of the
+        calls. Raises `InvalidArgumentError`, and publishes nothing, if a message is malformed.
         """
         if order in self._requests or (self._requests and request.messages.origin):
             self._flush_requests()
@@ -163,7 +183,10 @@ class SharedPublisher:
             self.flush()
 
     async def publish_call(self, messages: Messages) -> PendingConfirm:
-        """Like `publish_request`, for a caller without other requests. Returns outcomes that may be reported."""
+        """Publish the messages of a unary gRPC call, and return their outcomes.
+
+        If too few replicas are in sync, wait for more before returning.
+        """
         done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         size = sum(map(len, messages.contents))
         confirm = PendingConfirm(0, len(messages.contents), size, partial(_resolve, done))
@@ -182,7 +205,11 @@ class SharedPublisher:
                 changed.clear()
 
     def _route_if_mergeable(self, request: Request) -> bool:
-        """Return whether a request is small and waits for the disk anyway, so that sharing a batch delays nothing."""
+        """Find a publish request's target queues, and return whether it can be merged with other requests.
+
+        Only a small request for durable queues with persistent messages is merged. Its confirm has to wait for a disk
+        write anyway, so merging does not delay it.
+        """
         messages = request.messages
         if request.confirm.count > MAX_MERGED_MESSAGES or request.confirm.size_bytes > MAX_MERGED_BYTES:
             return False
@@ -221,9 +248,11 @@ class SharedPublisher:
 
     @contextmanager
     def in_one_move(self) -> Iterator[Move]:
-        """Store what a block publishes and acknowledges together. It must not await.
+        """Context manager that commits the block's publishes and acknowledgements together.
 
-        After a `flush`, the move is `atomic` unless a message was refused, or a queue stores it separately.
+        The block must not await. It gets a `Move`, which describes the commit. After `flush`, `Move.atomic` tells
+        whether the commit is atomic. It is not if a message was refused, or if a queue writes its own files instead of
+        the shared write-ahead log.
         """
         self.flush()
         with self._hub.moves.open() as move:
@@ -240,12 +269,16 @@ class SharedPublisher:
         pending = self._pending
         self._pending = []
         if len(pending) > 1 and (quick := self._senders_without_sync(pending)):
-            self._submit([each for each in pending if each[0] not in quick])
-            pending = [each for each in pending if each[0] in quick]
+            self._submit([item for item in pending if item[0] not in quick])
+            pending = [item for item in pending if item[0] in quick]
         self._submit(pending)
 
     def _senders_without_sync(self, pending: list[_Pending]) -> set[Sender]:
-        """Return the senders that use only temporary queues, if a common batch would make them wait for the disk."""
+        """Return the independent senders whose pending messages all go to temporary queues.
+
+        These messages need no disk sync, but would wait for one in a common batch. The result is empty unless the
+        pending messages go to both temporary and other queues.
+        """
         queues = self._hub.router.queues
         names = set(chain.from_iterable(map(_TARGETS, pending)))
         temporary = {name for name in names if name in queues and queues[name].spec.temporary}
@@ -287,7 +320,10 @@ class SharedPublisher:
         self._report()
 
     def _report(self) -> None:
-        """Pass on the outcomes whose predecessors are known. A sender may publish from within `confirm`."""
+        """Tell each sender, in publish order, whether its finished messages were stored or refused.
+
+        A sender may publish again from within its `confirm` callback.
+        """
         if self._reporting or not self._session.may_confirm:
             return
         self._reporting = True

@@ -1,4 +1,4 @@
-"""A gRPC call's part of the shared publisher: validates sequence numbers, and returns confirms in order."""
+"""Publishes for one gRPC stream: validates its sequence numbers, and returns its confirms in order."""
 
 from collections.abc import Sequence
 from operator import lt
@@ -41,10 +41,10 @@ _OUTCOMES = {
 
 
 class StreamPublisher:
-    """A `PublisherSession`."""
+    """The `PublisherSession` of one gRPC stream, which publishes through the `SharedPublisher`."""
 
     def __init__(self, shared: SharedPublisher, session: HubPublisher) -> None:
-        """The session's `wake` is also called when `take` has outcomes or `unconfirmed_bytes` decreases."""
+        """Create the publisher. `session.wake` is called when `take` has outcomes or `unconfirmed_bytes` decreases."""
         self.unconfirmed_bytes = 0
         self._shared = shared
         self._session = session
@@ -56,18 +56,21 @@ class StreamPublisher:
 
     @property
     def unconfirmed(self) -> int:
-        """Number of messages whose outcome has not been taken yet."""
+        """Number of published messages whose outcome `take` has not returned yet."""
         return self._window.count
 
     def open(self, name: str) -> None:
-        """See `PublisherSession`."""
+        """Set the publisher's name, by which queues deduplicate its messages. Call it before the first batch."""
         if len(name) > MAX_PUBLISHER_LENGTH:
             problem = f"has {len(name)} characters: use at most {MAX_PUBLISHER_LENGTH}"
             raise InvalidArgumentError(f"publisher {problem}", violations=[FieldViolation("publisher", problem)])
         self._name = name
 
     def keep_key_order(self, held_keys: Sequence[int]) -> None:
-        """See `PublisherSession`."""
+        """Once a message is refused, refuse later ones with the same ordering key, to keep their order.
+
+        See `PublishRequest.keep_key_order` and `held_keys`.
+        """
         if not self._name:
             raise invalid_field("keep_key_order", "is set without a publisher: set a name, which may be random")
         if len(held_keys) > MAX_RETURNED:
@@ -75,7 +78,7 @@ class StreamPublisher:
         self._held_keys = HeldKeys(held_keys)
 
     def publish(self, first: int, messages: Messages) -> None:
-        """See `PublisherSession`."""
+        """Publish a batch whose first message has sequence number `first`. See `PublisherSession`."""
         count = len(messages.contents)
         if first != self._next or first + count > MAX_SEQUENCE_NUMBER:
             self._check(first, count)
@@ -110,7 +113,10 @@ class StreamPublisher:
         self._session.wake()
 
     def take(self) -> list[pb.Confirm]:
-        """See `PublisherSession`. Outcomes are held back while too few replicas are in sync."""
+        """Return the confirms that have become ready since the last call, in publish order.
+
+        None are returned while too few replicas are in sync. See `PublisherSession`.
+        """
         if not self._session.check_may_confirm():
             return []
         before = self._window.count
@@ -123,12 +129,12 @@ class StreamPublisher:
         return confirms
 
     def close(self) -> None:
-        """See `PublisherSession`."""
+        """Release the session after its stream has ended."""
         self._session.close()
 
 
 def to_confirm(run: OutcomeRange) -> pb.Confirm:
-    """Convert outcomes to the message that reports them."""
+    """Convert the common outcome of consecutive published messages to a protobuf `Confirm`."""
     confirm = pb.Confirm(first=run.first, count=run.count, outcome=_OUTCOMES[run.outcome])
     if run.outcome == TRANSIENT:
         confirm.transient, confirm.reason = True, NOT_DURABLE

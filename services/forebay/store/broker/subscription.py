@@ -18,7 +18,7 @@ UNLIMITED = (1 << 32) - 1
 
 
 class ConsumerFactory(Protocol):
-    """`Consumer`, with the client's options filled in."""
+    """A function that creates a `Consumer` with the client's options already filled in."""
 
     def __call__(self, *, wake: Callable[[], None], send_now: Callable[[int], bool]) -> Consumer:
         """Create the consumer."""
@@ -26,21 +26,24 @@ class ConsumerFactory(Protocol):
 
 
 class Receiver(Protocol):
-    """The protocol's side of subscriptions."""
+    """The interface through which a subscription hands deliveries to a protocol's connection."""
 
     @property
     def writable(self) -> bool:
-        """Whether it can take another batch. It calls `Subscription.wake` when it can again."""
+        """Whether the receiver can accept another batch. It calls `Subscription.wake` when it can again."""
         ...
 
     def deliver(
         self, subscription: "Subscription", contents: Sequence[bytes], earlier: Sequence[int], first: int
     ) -> None:
-        """Send stored messages, numbered from `first`. `earlier` is as from `earlier_deliveries`."""
+        """Send stored messages to the client, with delivery numbers that start at `first`.
+
+        `earlier` has each message's number of earlier deliveries; see `earlier_deliveries`.
+        """
         ...
 
     def cancelled(self, subscription: "Subscription", error: ServiceError) -> None:
-        """Handle the end of a subscription by its queue, which has taken back the unsettled deliveries."""
+        """Handle a subscription that its queue has cancelled. The queue has requeued the unsettled deliveries."""
         ...
 
 
@@ -71,7 +74,8 @@ class Subscription:
     def start(self, *, immediate: bool = False) -> None:
         """Start consuming. Raises like `Queue.attach`.
 
-        With `immediate`, small batches reach the receiver from within the queue's call, so it must not call back.
+        With `immediate`, the queue passes small batches to the receiver synchronously. The receiver must then not call
+        the queue while it handles a batch.
         """
         self.queue.attach(self.consumer)
         self.consumer.immediate = immediate
@@ -86,7 +90,10 @@ class Subscription:
         return self.consumer.outstanding.next > delivered
 
     def wake(self) -> None:
-        """Send and request deliveries soon, but not from within the queue's own call."""
+        """Schedule this subscription to send its pending deliveries and ask the queue for more.
+
+        The work is deferred, so that it never runs inside a call from the queue.
+        """
         if not self._scheduled:
             self._scheduled = True
             self._loop_pass.add(DELIVERY, self._pump)
@@ -118,7 +125,7 @@ class Subscription:
             consumer.batch = []
 
     def _send_now(self, size_bytes: int) -> bool:
-        """See `Consumer.send_now`."""
+        """Deliver the consumer's batch at once if it is small enough; see `Consumer.send_now`."""
         if size_bytes > self._loop_pass.early_bytes:
             return False
         self._loop_pass.early_bytes -= size_bytes
@@ -145,11 +152,14 @@ class Subscription:
         self._receiver.deliver(self, contents, earlier, consumer.batch_first)
 
     def settle(self, settlements: Sequence[Settlement]) -> None:
-        """Settle deliveries, unless the queue has already taken them back."""
+        """Acknowledge, reject or requeue deliveries, unless the queue has already requeued them itself."""
         self._on_queue(self.queue.settle, settlements)
 
     def check(self) -> None:
-        """Raise `ServiceError` if the queue still exists, but has taken back the deliveries or is about to."""
+        """Raise `ServiceError` if this subscription's deliveries can no longer be acknowledged.
+
+        That is so if the queue has requeued them or is about to. Nothing is raised if the queue was deleted.
+        """
         failure = self.consumer.failure
         if failure and not isinstance(failure, NotFoundError):
             raise failure

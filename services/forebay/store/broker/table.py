@@ -1,7 +1,8 @@
-"""A durable map of keys to values, stored as an internal queue whose messages are all on its `Shelf`.
+"""A durable key-value map that is stored as the messages of an internal queue.
 
-A record is a message with its key as the address. To replace one, the table publishes the new record and then
-acknowledges the old; after a crash the newest wins. Checksums, mirrors and backups therefore apply as to any queue.
+Each record is an unacknowledged message that the queue keeps only on disk, with the key as its address. To replace a
+record, the table publishes the new message and then acknowledges the old one. If a crash leaves both, the newer one
+wins. Because the table is a queue, it gets the same checksums, replication and backups as other queues.
 """
 
 import asyncio
@@ -17,19 +18,25 @@ READ_MESSAGES = 4096
 READ_BYTES = 4 << 20
 RETRY_SECONDS = 0.2
 _SIZE_BITS = 28
-"""A place is the position of a record, followed by its size in this many bits. That saves an object per record."""
+"""Number of low bits that hold a record's size in each integer of `Table._places`.
+
+The higher bits hold the record's queue position. One integer for both saves a Python object per record.
+"""
 _UNREAD = -1
 
 
 class Table:
-    """Changes apply to `values` at once, and `run` writes them in batches."""
+    """A durable key-value map. Changes apply to `values` at once, and `run` writes them in batches."""
 
     def __init__(self, queue: InternalQueue, clock: Clock) -> None:
         self.values: dict[str, bytes] = {}
         self.queue = queue
         self._clock = clock
         self._running: RunningQueue | None = None
-        """The run of the queue to which `_places` belongs."""
+        """The handle for reading and writing the internal queue that stores this table.
+
+        Each restart of the queue creates a new handle. The record positions in `_places` are valid for this one.
+        """
         self._places: dict[str, int] = {}
         self._dirty: dict[str, None] = {}
         self._deferred: dict[str, Callable[[], bytes]] = {}
@@ -69,7 +76,10 @@ class Table:
             self._work.set()
 
     def when_durable(self, done: Callable[[], None]) -> None:
-        """Call `done`, possibly at once, when all changes so far are on the in-sync replicas, in order."""
+        """Call `done` once all changes to the table so far are durable on the in-sync replicas.
+
+        That may be at once. Callbacks run in the order in which they were registered.
+        """
         if self._dirty or self._writing or self._waiting:
             self._waiting.append(done)
             self._work.set()
@@ -77,13 +87,16 @@ class Table:
             done()
 
     async def flush(self) -> None:
-        """Like `when_durable`, but wait."""
+        """Wait until all changes so far are durable on the in-sync replicas."""
         durable = asyncio.Event()
         self.when_durable(durable.set)
         await durable.wait()
 
     async def run(self) -> None:
-        """Write the changes, until cancelled. After a crash of the queue, they are written when it has restarted."""
+        """Write the table's changes in batches to the internal queue that stores it, until cancelled.
+
+        If that queue crashes, the write is retried until the queue has restarted.
+        """
         while True:
             await self._work.wait()
             await self.queue.open()
@@ -126,7 +139,10 @@ class Table:
         await self._read(queue)
 
     async def _read(self, queue: RunningQueue) -> dict[str, bytes]:
-        """Shelve and return the new records, and remove those that they replace."""
+        """Read the unread records from the table's internal queue, and return their values by key.
+
+        Older records with the same keys are removed from the queue.
+        """
         found = {}
         while queue.unread:
             replaced = []

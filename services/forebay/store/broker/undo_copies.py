@@ -1,7 +1,8 @@
-"""Keeps the messages of queues that clients have deleted, so that a mistake can be undone.
+"""Keeps the data of queues that clients have deleted, so that a mistaken deletion can be undone.
 
-Applications delete queues all day, and the catalog is written and replicated as a whole. So each copy is one record of
-the table instead, and gets a catalog entry only when an administrator reattaches or purges it.
+This data is not listed in the Store's data catalog, because applications delete queues often, and each change rewrites
+and replicates the whole catalog. Instead, each deleted queue gets one record in the key-value table of definitions. It
+gets a catalog entry only when an administrator reattaches or purges its data.
 """
 
 import asyncio
@@ -24,20 +25,30 @@ from forebay.store.queueing.hub import QueueHub
 log = structlog.stdlib.get_logger(__name__)
 
 MAX_LEVELS = 1000
-"""Copies that a Store keeps, counting each priority level as one, because each has files and an open index."""
+"""Maximum number of client-deleted queues whose data a Store keeps so that they can be restored.
+
+A priority queue counts once for each of its priority levels, because each level has its own files and an open index.
+"""
 
 
 class UndoCopies:
-    """The copies without a catalog entry. `report` supplies the retention period, and counts what is erased."""
+    """Tracks the data of client-deleted queues that is kept so that a deletion can be undone.
+
+    This data is not listed in the Store's data catalog. The `report` argument provides the retention period, and counts
+    the data that is erased.
+    """
 
     def __init__(self, hub: QueueHub, table: Table, report: DetachedDataReport, clock: Clock) -> None:
         self.by_id: OrderedDict[str, UndoCopy] = OrderedDict()
-        """Oldest first."""
+        """The retained copies of deleted queues, by the ID of their data, oldest first."""
         self.messages = 0
         self.size_bytes = 0
         self._by_host: dict[str, OrderedDict[str, None]] = {}
         self._levels: Counter[str] = Counter()
-        """By virtual host."""
+        """For each virtual host, the total number of priority levels of its deleted queues that can be restored.
+
+        `MAX_LEVELS` limits the sum.
+        """
         self._erasing: set[str] = set()
         self._has_copies = asyncio.Event()
         self._hub = hub
@@ -47,7 +58,10 @@ class UndoCopies:
         self._uptime_start = clock.monotonic()
 
     def load(self, has_owner: Callable[[str], bool]) -> None:
-        """Read the records. One is outdated if its data was erased or got an owner just before a crash."""
+        """Load the records of deleted queues whose data is retained.
+
+        Delete the records whose data was erased, or taken over by a queue, just before a crash.
+        """
         copies = [copy for _, copy in records.UNDO_COPY.items(self._table)]
         copies.sort(key=lambda copy: copy.deleted_at)
         uptime = max(records.UNDO_UPTIME.get(self._table, records.SINGLE) or 0, copies[-1].deleted_at if copies else 0)
@@ -63,18 +77,22 @@ class UndoCopies:
         return self._clock.monotonic() - self._uptime_start
 
     def ids(self) -> set[str]:
-        """Return the IDs of all data that it is responsible for."""
+        """Return the IDs of the retained copies of client-deleted queues, including those being erased."""
         return self.by_id.keys() | self._erasing
 
     def describe(self, copy: UndoCopy) -> DetachedData:
-        """Return a copy as detached data."""
+        """Describe a deleted queue's retained copy as `DetachedData`, the form for data that no queue uses."""
         age = self._report.aged_at - self._uptime_start - copy.deleted_at
         spec = {**copy.spec, UNDO_COPY: True}
         entry = CatalogEntry(copy.id, copy.name, "", DataState.DELETED, copy.immutable, spec, age, expected=True)
         return DetachedData(entry, copy.messages, copy.error, copy.claimed)
 
     async def keep(self, entry: CatalogEntry, *, even_if_empty: bool) -> bool:
-        """Record a queue that has been closed, with the table's next write. Returns whether it is worth keeping."""
+        """Retain a deleted queue's data so that the deletion can be undone, and return True.
+
+        An empty queue is not retained unless `even_if_empty`, and the result is then False. The record of the retained
+        data becomes durable with the table's next write.
+        """
         copy = UndoCopy(entry.id, entry.name, entry.immutable, entry.spec or {})
         try:
             stored = await self._hub.inspect(entry.id)
@@ -92,14 +110,21 @@ class UndoCopies:
         return True
 
     async def enforce_limit(self) -> None:
-        """Erase the oldest copies of the virtual host that has the most, so that its flood displaces only its own."""
+        """Erase the retained data of deleted queues until at most `MAX_LEVELS` priority levels are kept.
+
+        The virtual host that has the most loses its oldest data first. A flood of deletions in one virtual host thus
+        displaces only that host's data.
+        """
         while self._levels.total() > MAX_LEVELS:
             host = max(self._levels, key=self._levels.__getitem__)
             if not await self.erase(next(iter(self._by_host[host])), "limit"):
                 return
 
     async def erase(self, data_id: str, reason: str) -> bool:
-        """Delete a copy's data, then its record. Returns False if that has failed, and must be tried again later."""
+        """Erase a deleted queue's retained data, and then its record.
+
+        Returns False if that has failed, and must be tried again later.
+        """
         if data_id not in self.by_id:
             return True
         copy = self._remove(data_id)
@@ -118,13 +143,17 @@ class UndoCopies:
 
     @contextmanager
     def releasing(self, data_id: str) -> Iterator[None]:
-        """See `LifecycleBackend.releasing_undo_copy`."""
+        """Context manager for handing a deleted queue's retained data to a new owner.
+
+        This object stops tracking the data when the block begins. It deletes the data's stored record if the block
+        completes without an error.
+        """
         self._remove(data_id)
         yield
         records.UNDO_COPY.delete(self._table, data_id)
 
     async def run(self) -> None:
-        """Erase copies when their retention ends, until cancelled."""
+        """Erase the retained data of each deleted queue when its retention period ends. Runs until cancelled."""
         saved_at = self._uptime
         while True:
             await self._has_copies.wait()
@@ -145,7 +174,10 @@ class UndoCopies:
         return True
 
     def save(self) -> None:
-        """Store the age of all copies."""
+        """Save how long the Store has run in total.
+
+        The data of deleted queues is retained for a period that is measured in this running time.
+        """
         if self.by_id:
             records.UNDO_UPTIME.put(self._table, records.SINGLE, self._uptime)
 

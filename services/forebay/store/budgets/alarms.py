@@ -40,11 +40,11 @@ class PressureAlarms:
 
     @property
     def blocked(self) -> str:
-        """See `Alarms`."""
+        """The reason why publishers are blocked; empty if they are not."""
         return "; ".join(f"{alarm.kind}: {alarm.message}" for alarm in self._raised.values())
 
     def raised(self) -> Sequence[pb.Alarm]:
-        """See `Alarms`."""
+        """Return the active alarms."""
         return [self._to_proto(alarm) for alarm in self._raised.values()]
 
     def _to_proto(self, alarm: _ActiveAlarm) -> pb.Alarm:
@@ -54,18 +54,21 @@ class PressureAlarms:
         return proto
 
     def set_limits(self, memory: int, disk_free: int) -> None:
-        """See `Alarms`."""
+        """Set the maximum message memory and the minimum free disk space, in bytes."""
         self._memory_limit, self._disk_limit = memory, disk_free
         if self._sampled:
             self._evaluate()
 
     def check(self, memory: int, disk_free: int) -> None:
-        """See `Alarms`."""
+        """Evaluate the current message memory and free disk space, in bytes."""
         self._memory, self._disk_free, self._sampled = memory, disk_free, True
         self._evaluate()
 
     def check_process(self, problem: str) -> None:
-        """See `Alarms`."""
+        """Raise the memory alarm because the process uses too much memory, as `problem` describes.
+
+        An empty `problem` withdraws that cause.
+        """
         if problem != self._process_problem:
             self._process_problem = problem
             if self._sampled:
@@ -102,7 +105,10 @@ class PressureAlarms:
 
 
 class Alarms(Protocol):
-    """The interface through which the hub monitors memory and disk. Only these calls change `blocked`."""
+    """The interface of the memory and disk alarms, which block a Store's publishers.
+
+    An implementation measures nothing by itself, so `blocked` changes only when one of its methods is called.
+    """
 
     @property
     def blocked(self) -> str:
@@ -114,7 +120,10 @@ class Alarms(Protocol):
         ...
 
     def check_process(self, problem: str) -> None:
-        """Keep the memory alarm raised for a problem with the size of the process, until it is empty."""
+        """Raise the memory alarm because the process uses too much memory, as the text `problem` describes.
+
+        An empty `problem` means that the process's memory use is no longer a reason for the alarm.
+        """
         ...
 
     def raised(self) -> Sequence[pb.Alarm]:

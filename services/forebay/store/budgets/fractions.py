@@ -1,33 +1,63 @@
-"""The fractions that divide the memory budget. Users size their Stores by them, so they are part of a release.
+"""The fractions that divide up a Store's memory budget, its memory for state that cannot be paged out.
 
-From the bottom up, as parts of the budget:
+Users size their Stores by these values, so they are part of what a release promises. As memory use rises, it
+crosses these thresholds, given as multiples of the budget:
 
-    0.95  1 - 2 * MARGIN_SHARE   A large user is refused, and large MQTT backlogs stop or are trimmed.
-    1.00                         A small user is refused.
-    1.08  CEILING                Guaranteed room ends.
-    1.23  HIGH_WHEN_FULL         The process is under pressure, which raises the memory alarm.
+- 0.95 (`1 - 2 * MARGIN_SHARE`): Users who already use much memory get no more. Large MQTT backlogs stop growing,
+  or lose messages.
+- 1.00: Users who use little memory are refused too.
+- 1.08 (`CEILING`): Even the minimum amounts that are guaranteed, such as for connections, are refused.
+- 1.23 (from `HIGH_WHEN_FULL`): The process is under memory pressure, which raises the memory alarm.
 """
 
 BUDGET_SHARE = 0.65
-"""The budget, as a part of the headroom."""
-HIGH_WHEN_FULL = 0.8
-"""The part of the headroom at which the pressure begins with a full budget.
+"""Size of the memory budget, as a fraction of the memory that the workload may use.
 
-It leaves room for what a full budget still allows: guarantees, message IDs, and the least that traffic needs.
+The budget is for state that cannot be paged out, such as queues and connections.
+"""
+HIGH_WHEN_FULL = 0.8
+"""Fraction of the workload's memory at which memory pressure begins, while the memory budget is used up.
+
+It is well above the budget, because memory use can still grow then. Guaranteed minimums, such as for connections, are
+still granted. Deduplication IDs and messages in transit need memory too.
 """
 
 MARGIN_SHARE = 0.025
-"""What a large login leaves free. A large user leaves as much again. Also guaranteed to streams and MQTT sessions."""
+"""Fraction of the memory budget that heavy users of memory must leave free for other clients.
+
+The margin applies once to a login that uses much memory, and once more to a user whose logins together use much memory.
+The same fraction is also the minimum that is guaranteed to gRPC streams and to MQTT sessions.
+"""
 CONNECTIONS_SHARE = 0.155
-"""Guaranteed to connections, however much else the Store holds: a tenth of the headroom."""
+"""Fraction of the memory budget that connections may use even if other state has filled the budget.
+
+It equals about a tenth of the memory that the workload may use.
+"""
 CEILING = 1.08
-"""Where guaranteed room ends, so that it cannot raise the memory alarm."""
+"""The hard limit on a Store's memory for queues, connections and other state, as a multiple of its budget.
+
+Some state, such as connections, has a guaranteed minimum that is granted even when the budget is full. Above this limit
+it is refused too, to avoid the memory alarm.
+"""
 ALLOWANCE_SHARE = 0.01
-"""Even if the budget is used up, each user may hold an equal part of this much of each kind."""
+"""Fraction of the memory budget that users may still use for each kind of state when the budget is full.
+
+Kinds of state are, for example, queues and connections. The amount is divided equally among the users, but each
+gets at least `ALLOWANCE_BYTES`.
+"""
 FLOOR_SHARE = 0.025
-"""What each share keeps that gives way to a full budget."""
+"""Lower bound for the memory limits that shrink as the memory budget fills, as a fraction of that budget.
+
+The limit of the message cache is one example; see `MemoryShares.within`.
+"""
 
 OVERDRAFT_SHARE = 0.1
-"""By how much MQTT backlogs may exceed the budget, if uses other than MQTT hold as much."""
+"""Fraction of the memory budget by which the undelivered messages of MQTT sessions may exceed that budget.
+
+They may do so only to the extent that state other than MQTT uses the budget.
+"""
 MQTT_SHARE = 0.2
-"""Within this, MQTT state loses no backlogs, however much the other uses hold."""
+"""Fraction of the memory budget up to which MQTT state is safe from having undelivered messages dropped.
+
+This holds however much of the budget the rest of the Store uses.
+"""

@@ -1,14 +1,15 @@
-"""Divides a Store's memory limit among everything that grows with its workload, and says what gives way. No I/O.
+"""Divides a Store's memory limit into shares for everything that grows with its workload. No I/O.
 
-The shares add up to more than the headroom. As the budget fills, those give way that lose nothing by it:
+The shares add up to more memory than the workload may use. So as queues, connections and other state fill the memory
+budget, the shares that can shrink without losing data do so:
 
-1. Traffic: the cache and the unsaved index entries go to disk sooner, and publishers take turns sooner. These shares
-   shrink ahead of need, because the process keeps much of the memory that it has once used.
-2. Held messages, whose queues stop reading ahead and deliver more slowly. Consumers notice that, so it happens only
-   near the memory alarm.
+- The shares for message traffic shrink first. Cached messages and unsaved index entries then go to disk sooner, and
+  publishers have to wait sooner. They shrink early, because the process keeps much of the memory that it has once used.
+- The share for unacknowledged, delayed and dead-lettered messages shrinks only near the memory alarm, because consumers
+  notice it. Queues then stop reading ahead, and deliver more slowly.
 
-Deduplication never gives way to other state, because a forgotten ID admits a duplicate. Its own share bounds it, and
-it counts in the budget, so that other state is refused in its place.
+The share for deduplication never shrinks, because forgetting an ID would let a duplicate in. Its memory counts against
+the budget, so other state is refused instead.
 """
 
 from dataclasses import dataclass, replace
@@ -18,49 +19,65 @@ from forebay.runtime.memory import HIGH, headroom
 from forebay.store.budgets.fractions import BUDGET_SHARE, FLOOR_SHARE, MARGIN_SHARE
 
 MESSAGE_COPIES = 12
-"""Headroom per byte of the largest message. Receiving, storing, replicating and sending it each take copies."""
+"""Bytes of memory that the workload needs for each byte of the largest message.
+
+A message is copied when it is received, stored, replicated and sent.
+"""
 STREAM_BYTES = 37 << 10
-"""What a gRPC stream costs in the budget, without its connection."""
+"""Bytes that a gRPC stream costs in the memory budget, without its connection."""
 QUEUE_BYTES = 40 << 10
-"""What a queue costs in the budget, and each further priority level of a declared one."""
+"""Bytes that a queue costs in the memory budget. Each further priority level of a declared queue costs the same."""
 LEVEL_BYTES = 16 << 10
-"""What each further priority level of a StoreQueue costs."""
+"""Bytes that a StoreQueue costs in the memory budget for each priority level beyond its first."""
 MAX_CHECK_BYTES = 8 << 20
 UNSAVED_MEMORY_DIVISOR = 16
-"""The entries that await a checkpoint may take this fraction of `memory.limit`."""
+"""The Store's `memory.limit` is divided by this to get the memory for unsaved queue index entries.
+
+An entry stays in memory until a checkpoint saves it.
+"""
 WORKING_BYTES, MQTT_WORKING_BYTES = 9 << 20, 48 << 20
-"""Memory that a full budget leaves below the pressure. MQTT state needs more, to store and recover its records."""
+"""Minimum bytes between a full memory budget and the point where memory pressure begins.
+
+This gap is the process's working memory. A budget that is full of MQTT state needs the larger gap, to store and recover
+that state's records.
+"""
 
 
 @dataclass(frozen=True)
 class MemoryShares:
-    """The limits that follow from a Store's memory limit, in bytes."""
+    """The division of a Store's memory limit among uses such as caching and deliveries, in bytes."""
 
     messages: int
-    """Memory of messages at which the alarm is raised."""
+    """Bytes of messages in memory at which the memory alarm is raised."""
     cache: int
-    """Memory of messages at which queues page them out."""
+    """Size of the message cache in bytes. When the messages in memory reach it, queues page messages out to disk."""
     held: int
-    """Metadata of unacknowledged, delayed and dead-lettered messages, which cannot be paged out."""
+    """Memory limit in bytes for tracking unacknowledged and delayed messages and waiting dead letters.
+
+    This metadata cannot be paged out to disk.
+    """
     publishers: int
-    """Deduplication state."""
+    """Bytes for the state that deduplicates published messages."""
     unsaved: int
-    """Index entries that await a checkpoint."""
+    """Memory limit in bytes for queue index entries that a checkpoint has not saved yet."""
     intake: int
-    """Published messages that are being received or await their confirm."""
+    """Bytes for published messages that are being received or await their confirm."""
     deliveries: int
-    """Messages that are being read from disk, sent or dead-lettered."""
+    """Bytes for messages that are being read from disk, sent or dead-lettered."""
     largest_message: int
     check_after: int
-    """Growth after which memory is measured again."""
+    """The Store measures its memory use again each time that it has grown by this many bytes."""
     budget: int
-    """Everything that cannot be paged out; see `MemoryBudget`."""
+    """Bytes for all state that cannot be paged out; see `MemoryBudget`."""
     mqtt_weight: float
-    """The factor with which MQTT state counts in the budget. It is above 1 with a limit below 1 GiB."""
+    """The factor by which the bytes of MQTT state are multiplied when they are charged to the memory budget.
+
+    It is above 1 if the Store's memory limit is below 1 GiB.
+    """
 
     @classmethod
     def of(cls, spec: StoreSpec) -> "MemoryShares":
-        """Return the shares of a Store."""
+        """Compute the memory limit of each use, such as caching and deliveries, from a Store's spec."""
         space, watermark = headroom(spec.memory.limit), spec.memory.high_watermark
         budget, below_pressure = int(space * BUDGET_SHARE), round(space * HIGH)
         mqtt = max(space // 4, min(budget, below_pressure - MQTT_WORKING_BYTES))
@@ -80,7 +97,11 @@ class MemoryShares:
         )
 
     def within(self, free: float, held: int, *, is_near_alarm: bool) -> "MemoryShares":
-        """Return the shares that apply while the budget has `free` bytes, after `held` for held messages."""
+        """Return a copy of these limits, reduced because only `free` bytes of the memory budget are left.
+
+        The limits for the cache, unsaved index entries and incoming messages shrink. With `is_near_alarm`, so does the
+        limit for unacknowledged, delayed and dead-lettered messages. `held` is the bytes that those messages use now.
+        """
         room = free - 2 * MARGIN_SHARE * self.budget  # The margins are for small users.
         scale = room / (self.cache + self.unsaved + self.intake)
         floor = self.budget * FLOOR_SHARE

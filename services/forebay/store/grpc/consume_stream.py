@@ -9,16 +9,22 @@ from forebay.runtime.flag import Flag
 from forebay.store.grpc.sessions import ConsumerSession
 
 RETRY_SECONDS = 0.1
-"""Short, because a mirror takes over at once when a primary stops."""
+"""Seconds that a client should wait to reconnect after a shutdown. A mirror takes over at once, so it is short."""
 
 
 class ConsumeStream:
-    """Takes the next response from its session only after sending the last, so a slow client builds no backlog."""
+    """Serves one Consume stream.
+
+    It takes the next response from its session only after sending the last, so a slow client builds no backlog.
+    """
 
     def __init__(self, open_session: Callable[[Callable[[], None]], ConsumerSession]) -> None:
-        """`open_session` is given the function that wakes the stream."""
+        """Create the stream and its session with the queue.
+
+        `open_session` returns the session. It is given a callback with which the session wakes this stream.
+        """
         self._wakeup = Flag()
-        """Set when there is a response to send or the reader has finished."""
+        """Flag that is set when there is a response to send or the request reader has finished."""
         self._ended = False
         self._reading: asyncio.Task[None] | None = None
         self._session = open_session(self._wakeup.set)

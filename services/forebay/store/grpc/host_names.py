@@ -1,4 +1,8 @@
-"""Translates the names in the calls of a client that has chosen a virtual host, so that handlers see qualified ones."""
+"""Adds the caller's virtual host to the queue and exchange names in gRPC requests.
+
+This applies to calls that choose a virtual host, so that handlers see only fully qualified names. The virtual host is
+removed again from the names in responses.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 from functools import cache, partial
@@ -19,13 +23,16 @@ from forebay.util.qualified_names import DEFAULT_HOST, SEPARATOR, qualify, split
 SERVICE = pb.DESCRIPTOR.services_by_name["StoreService"]
 METHODS = {f"/{SERVICE.full_name}/{method.name}" for method in SERVICE.methods}
 NAME_FIELDS = ("queue", "source_queue", "exchange", "destination")
-"""The text fields that name a queue or exchange, in any message."""
+"""Names of the protobuf string fields that hold a queue or exchange name, in any message."""
 NAMED_MESSAGES = ("QueueDeclaration", "QueueStatus", "Exchange")
-"""The messages whose `name` does."""
+"""Protobuf messages whose `name` field holds a queue or exchange name."""
 
 
 def with_chosen_host(call: grpc.HandlerCallDetails, handler: Handler) -> Handler:
-    """Return a handler that translates names, if the call has chosen a virtual host."""
+    """Wrap a gRPC handler so that queue and exchange names are relative to the call's virtual host.
+
+    The handler is returned unchanged if the call's metadata names no virtual host.
+    """
     metadata = dict(call.invocation_metadata or ())
     host = read_virtual_host(metadata)
     if not host or call.method not in METHODS:
@@ -57,7 +64,10 @@ def _write(host: str, serialize: Callable[[Any], bytes], response: Any) -> bytes
 
 
 def qualify_batch(host: str, batch: PublishBatch) -> PublishBatch:
-    """Like `qualify_request`, but parse no message that the Store would not parse anyway. Raises `DecodeError`."""
+    """Add the virtual host `host` to the queue and exchange names in a publish batch.
+
+    This adds no parsing work: it parses only the messages that the Store would parse in any case. Raises `DecodeError`.
+    """
     if batch.migration is not None:
         migration = pb.Migration.FromString(batch.migration.SerializeToString())
         qualify_request(host, migration)
@@ -87,7 +97,10 @@ def _qualify_messages(host: str, messages: Iterable[pb.Message]) -> None:
 
 
 def qualify_request(host: str, request: Any) -> None:
-    """Put the names of a request into a virtual host, unless they state their own."""
+    """Qualify the queue and exchange names in a gRPC request with the virtual host `host`, in place.
+
+    Names that already state a virtual host are kept.
+    """
     if isinstance(request, pb.Message):
         _qualify_messages(host, [request])
         return
@@ -104,7 +117,7 @@ def qualify_request(host: str, request: Any) -> None:
 
 
 def shorten_response(host: str, response: Any) -> None:
-    """Write the names of a response as the client would. Delivered messages keep their qualified names."""
+    """Remove the client's own virtual host from the names in a response. Delivered messages keep qualified names."""
     if not isinstance(response, pb.Message):
         for field in _name_fields(response.DESCRIPTOR):
             setattr(response, field, _short_name(host, getattr(response, field)))
@@ -124,24 +137,27 @@ def _short_name(host: str, qualified: str) -> str:
 @cache
 def _name_fields(descriptor: Descriptor) -> list[str]:
     names = (*NAME_FIELDS, "name") if descriptor.name in NAMED_MESSAGES else NAME_FIELDS
-    return [each.name for each in descriptor.fields if each.name in names and each.type == FieldDescriptor.TYPE_STRING]
+    return [item.name for item in descriptor.fields if item.name in names and item.type == FieldDescriptor.TYPE_STRING]
 
 
 @cache
 def _fields_with_names(descriptor: Descriptor) -> list[str]:
-    """Return the fields that hold messages in which there may be a name."""
-    nested = {each.name: each.message_type for each in descriptor.fields if each.message_type}
+    """Return the fields of a protobuf type whose submessages may contain a queue or exchange name."""
+    nested = {field.name: field.message_type for field in descriptor.fields if field.message_type}
     return [name for name, kind in nested.items() if not kind.GetOptions().map_entry and _has_names(kind, set())]
 
 
 def _has_names(descriptor: Descriptor, seen: set[Descriptor]) -> bool:
     seen.add(descriptor)
-    inner = (each.message_type for each in descriptor.fields if each.message_type and each.message_type not in seen)
-    return bool(_name_fields(descriptor)) or any(_has_names(each, seen) for each in inner)
+    inner = (item.message_type for item in descriptor.fields if item.message_type and item.message_type not in seen)
+    return bool(_name_fields(descriptor)) or any(_has_names(nested, seen) for nested in inner)
 
 
 def _parts(message: Any) -> Iterator[Message]:
-    """Yield the messages directly inside one that may have a name. Settlements and confirms are thus skipped."""
+    """Yield the direct submessages of a protobuf message whose types can contain a queue or exchange name.
+
+    Other submessages, such as acknowledgements and confirms, are skipped.
+    """
     for field in _fields_with_names(message.DESCRIPTOR):
         value = getattr(message, field)
         if not isinstance(value, Message):

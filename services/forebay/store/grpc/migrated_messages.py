@@ -24,15 +24,21 @@ from forebay.util.qualified_names import qualify, split
 _NO_PROPERTIES = Properties().encode()
 _BODY = pb.Message.BODY_FIELD_NUMBER
 _DURABLE = tag(pb.Message.TRANSIENT_FIELD_NUMBER, VARINT) + b"\0"
-"""Overrides `transient`. The other broker deletes its copy after the confirm, so a restart must not lose this one."""
+"""Serialized `transient=false` field, appended to each migrated message.
+
+The other broker deletes its copy after the confirm, so a restart must not lose this one.
+"""
 _DEATH_HEADER = DEATH_HEADER.encode()
 
 DeadLetterTarget = Callable[[str], tuple[str | None, str | None]]
-"""Returns the exchange and the routing key of a queue's dead letters. Each is None unless it is known and set."""
+"""Function that returns a queue's dead-letter exchange and routing key. Each is None unless it is known and set."""
 
 
 def prepare_migrated(messages: Iterable[bytes], queue: str, target_of: DeadLetterTarget) -> Messages:
-    """Return a batch that only the queue gets. An invalid message fails no other."""
+    """Convert messages from another broker to a batch that is routed only to `queue`.
+
+    An invalid message is refused by itself, and does not affect the rest.
+    """
     virtual_host = split(queue)[0]
     contents = []
     attributes = []
@@ -52,7 +58,10 @@ def prepare_migrated(messages: Iterable[bytes], queue: str, target_of: DeadLette
 
 
 def _prepare(content: bytes, virtual_host: str, target_of: DeadLetterTarget) -> tuple[bytes, pb.Message]:
-    """Return the bytes to store, and a message with the fields that a queue looks at."""
+    """Convert one message from another broker to its stored form.
+
+    Return the bytes to store, and a small message with only its priority and TTL.
+    """
     try:
         message = AmqpOctets.FromString(content)
     except DecodeError:
@@ -76,7 +85,7 @@ def _prepare(content: bytes, virtual_host: str, target_of: DeadLetterTarget) -> 
 
 @lru_cache(maxsize=256)
 def _route(virtual_host: str, exchange: str, address: str) -> bytes:
-    """The exchange is only a name, so it may be internal or deleted."""
+    """Validate and serialize a message's exchange and address. The exchange may be internal or deleted."""
     name = short_text("messages.exchange", split(exchange)[1])
     if exchange != qualify(virtual_host, name):
         raise invalid("messages.exchange", exchange, f"an exchange of the queue's virtual host {virtual_host!r}")
@@ -89,7 +98,10 @@ def _attributes(priority: int, ttl_ms: int | None) -> pb.Message:
 
 
 def _with_history(route: bytes, properties: Properties, virtual_host: str, target_of: DeadLetterTarget) -> bytes:
-    """Store `x-death` and `CC` as the Store itself does, so that later dead letters continue from them."""
+    """Serialize a migrated message's fields, converting its `x-death` and `CC` headers to native ones.
+
+    If the message is dead-lettered later, its history then continues from the other broker's.
+    """
     headers = properties.headers()
     deaths = read_deaths(headers, virtual_host)
     if deaths and _was_republished(pb.Message.FromString(route), deaths[0], target_of):
@@ -104,7 +116,10 @@ def _with_history(route: bytes, properties: Properties, virtual_host: str, targe
 
 
 def _was_republished(message: pb.Message, last: pb.Death, target_of: DeadLetterTarget) -> bool:
-    """Return whether an application has copied the history, which could then pass for a cycle and drop the message."""
+    """Return whether an application republished a message together with its old dead-letter history.
+
+    Such a history could be mistaken for a dead-letter cycle, which would drop the message.
+    """
     exchange, key = target_of(last.queue)
     came_from_there = exchange in (None, message.exchange) and key in (None, message.address)
     return not came_from_there and last.reason != pb.DEATH_REASON_REJECTED

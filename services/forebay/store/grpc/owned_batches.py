@@ -1,4 +1,4 @@
-"""Lets the batches of a named Publish stream pass only while it holds the name."""
+"""Ensures that only one Publish stream at a time publishes under a given publisher name."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import suppress
@@ -15,12 +15,19 @@ MAX_OWNER_LENGTH = 64
 
 
 class OwnedBatches:
-    """Takes the name with the first request or, if that has no owner, with the first message."""
+    """Iterator over a Publish stream's batches that first acquires the exclusive use of the publisher name.
+
+    If the stream's first request has an owner ID, the name is acquired at that request. Otherwise, it is acquired when
+    the first message arrives.
+    """
 
     def __init__(
         self, batches: AsyncIterator[PublishBatch], owners: PublisherOwners, end: Callable[[ServiceError], None]
     ) -> None:
-        """`end` is called when another stream takes the name. No batch may be published after that."""
+        """Wrap the batches of a Publish stream.
+
+        `end` is called when another stream takes over the publisher name. No batch may be published after that.
+        """
         self._batches = batches
         self._owners = owners
         self._holder = NameHolder(end)
@@ -34,7 +41,7 @@ class OwnedBatches:
         return self._batches.__anext__() if self._decided else self._decide()
 
     def close(self) -> None:
-        """Free the name."""
+        """Release the publisher name, so that another stream can use it."""
         self._owners.release(self._holder)
 
     async def _decide(self) -> PublishBatch:
@@ -65,7 +72,10 @@ def _check_owner(batch: PublishBatch) -> None:
 
 
 def _digest(content: bytes) -> int:
-    """Hash the fields of a message that a resend encodes in the same way, unlike a map."""
+    """Hash a serialized message's address, body and ID, so that a resend of the message can be recognized.
+
+    Map fields, such as the headers, are left out, because a resend may encode them differently.
+    """
     with suppress(DecodeError):
         message = pb.Message.FromString(content)
         return hash((message.address, message.body, message.message_id))

@@ -1,4 +1,8 @@
-"""Cuts a page from a listing. A token holds the key of the last entry, so others may come and go between pages."""
+"""Splits the results of gRPC list calls into pages.
+
+A page token holds the sort key of the last entry returned. Paging therefore still works if entries are added or removed
+between calls.
+"""
 
 import base64
 import heapq
@@ -23,7 +27,7 @@ class PageRequest(Protocol):
 
 
 class Page(NamedTuple, Generic[M]):
-    """The entries of one response, and where the next one starts."""
+    """One page of a listing: its entries, and the token and offset of the next page."""
 
     entries: list[M]
     next_token: str = ""
@@ -31,7 +35,7 @@ class Page(NamedTuple, Generic[M]):
 
 
 def cut_page(listing: Listing[E, M], request: PageRequest, offset: int = 0) -> Page[M]:
-    """Return the requested entries that fit in a response.
+    """Return the page of `listing` that `request` asks for, shortened if necessary to fit in one response.
 
     Raises `InvalidArgumentError` for an invalid token, and `AbortedError` for one that has expired.
     """
@@ -44,7 +48,7 @@ def cut_page(listing: Listing[E, M], request: PageRequest, offset: int = 0) -> P
             raise invalid_field("offset", "cannot be combined with page_token: omit it")
         last = _read_token(request.page_token, kind, process)
         try:
-            entries = [each for each in entries if listing.key(each) > last]
+            entries = [entry for entry in entries if listing.key(entry) > last]
         except TypeError:
             raise invalid_field("page_token", _FOREIGN) from None
     candidates = heapq.nsmallest(offset + size + 1, entries, key=listing.key)[offset:]

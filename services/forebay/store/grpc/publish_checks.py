@@ -26,7 +26,10 @@ MESSAGE_FAULTS = InvalidArgumentError, NotFoundError, PermissionDeniedError
 
 
 class CheckedBatches:
-    """The batches of one call, as they may be published. Unlike a generator, it keeps none in memory."""
+    """Iterator that validates and authorizes the message batches of one publish call.
+
+    It is a class because a generator would keep the last batch in memory while it is suspended.
+    """
 
     def __init__(
         self,
@@ -36,9 +39,16 @@ class CheckedBatches:
         *,
         isolates_faults: bool | None = None,
     ) -> None:
-        """`refused` is given the reason for each isolated fault. With None, the first batch chooses that mode."""
+        """Wrap the batches of one publish call, to check them with the permissions of `session`.
+
+        If `isolates_faults` is true, an invalid message is refused without failing the call, and `refused` is called
+        with the reason. If it is None, the first batch chooses the behavior.
+        """
         self.may_have_waited = False
-        """Whether a check has prepared the Store for a message, so that time may have passed."""
+        """Whether `check` may have paused to wait for an internal queue to open.
+
+        If so, other tasks may have run meanwhile, and the caller should check its permissions again.
+        """
         self._batches = batches
         self._session = session
         self._refused = refused
@@ -49,9 +59,10 @@ class CheckedBatches:
         return self
 
     async def check(self, batch: PublishBatch | None = None) -> PublishBatch:
-        """Return a batch, or else the call's next one, as it may be published.
+        """Validate and authorize a batch, and return it ready to publish. The default is the call's next batch.
 
-        Raises `ServiceError` for a fault that is not isolated.
+        An invalid message raises `ServiceError`, unless the call has chosen to have such messages refused individually.
+        Invalid migrated messages are refused individually in either case.
         """
         if batch is None:
             batch = await anext(self._batches)
@@ -96,7 +107,10 @@ class CheckedBatches:
         return broker.queue(queue).spec.dead_letter_target if broker.has_queue(queue) else (None, None)
 
     def _without_faults(self, messages: Messages) -> Messages:
-        """Check the messages one by one. An empty message stands in for each faulty one, to keep the numbering."""
+        """Validate the messages one by one, and return a batch that records why any were refused.
+
+        An empty message replaces each refused one, so that the sequence numbers stay the same.
+        """
         checked: list[pb.Message] = []
         faults: dict[int, Fault] = {}
         faulty: dict[int, pb.Message] = {}
@@ -125,13 +139,16 @@ class CheckedBatches:
         return message
 
     async def _prepare(self, messages: Messages) -> None:
-        if any(each.delay_ms for each in messages.read):
+        if any(message.delay_ms for message in messages.read):
             await self._session.prepare_delay()
-        if any(each.retain for each in messages.read):
+        if any(message.retain for message in messages.read):
             await self._session.broker.mqtt.open()
 
     def _check(self, messages: Messages) -> bool:
-        """Raise `ServiceError` for a message that is not allowed. Returns whether any is delayed or retained."""
+        """Check that the client may publish each of these messages, and raise `ServiceError` if not.
+
+        Return whether any of them has a delay or is a retained MQTT message.
+        """
         session = self._session
         restricted = self._session.principal.restricted
         if len(messages.contents) > 1 and messages.plain_address is not None:
@@ -164,7 +181,11 @@ class CheckedBatches:
             raise invalid("messages.delay_ms", message.delay_ms, f"at most {MAX_DELAY_MS}")
 
     def _check_mqtt(self, message: pb.Message) -> None:
-        """Remove a sender that the caller may not state. A message with an origin is stored from its parsed form."""
+        """Validate a message's MQTT retain flag, and the details of its original MQTT sender if it is forwarded.
+
+        The sender's user, device and client ID are cleared unless the caller may impersonate others. These edits take
+        effect because a message with sender details is serialized again for storage.
+        """
         gateway = self._session.broker.mqtt
         if message.retain:
             gateway.check_retained(message)
@@ -175,9 +196,10 @@ class CheckedBatches:
                 origin.user = origin.device = origin.client_id = ""
 
     def _check_properties(self, message: pb.Message) -> bool:
-        """Refuse bytes that would break the connection of an AMQP consumer, or that claim another user.
+        """Validate a message's `amqp_properties`, and reconcile them with its protobuf fields.
 
-        Returns whether it has changed the message, because its fields and its properties disagreed.
+        Raise an error if they are malformed or too large, which would break an AMQP consumer's connection. Do so too if
+        their `user_id` claims to be another user. Return whether the message was changed.
         """
         start = message.amqp_properties[:20]
         limit = FRAME_MAX - CONTENT.size
@@ -194,7 +216,10 @@ class CheckedBatches:
 
 
 def _routable(content: bytes) -> pb.Message:
-    """Parse a faulty message, without the properties if an exchange could not read them. Raises `DecodeError`."""
+    """Parse a refused message so that its target queues can still be determined.
+
+    Its AMQP properties are removed if they are malformed. Raises `DecodeError`.
+    """
     message = pb.Message.FromString(content)
     try:
         Properties.decode(message.amqp_properties).headers()

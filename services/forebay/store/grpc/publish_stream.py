@@ -14,49 +14,59 @@ from forebay.store.grpc.sessions import PublisherSession
 from forebay.store.queueing.publishing.messages import PublishBatch
 
 RETRY_SECONDS = 0.1
-"""Short, because a mirror takes over at once when a primary stops."""
+"""Seconds that a client should wait to retry after a shutdown. A mirror takes over at once, so it is short."""
 SHED_RETRY_SECONDS = 1.0
 MAX_UNCONFIRMED = 65_536
-"""Reading pauses while this many messages await their confirm."""
+"""Number of messages awaiting their confirm at which the stream stops reading."""
 MAX_UNCONFIRMED_BYTES = 64 * 1024 * 1024
-"""Reading pauses while this many bytes are unconfirmed. A batch that crosses the limit is accepted whole."""
+"""Unconfirmed bytes at which the stream stops reading. A batch that crosses the limit is accepted whole."""
 
 SIZE_OF = attrgetter("size_bytes")
 _COUNT = attrgetter("count")
 
 
 class PublishStream:
-    """Reads batches while the unconfirmed window has capacity, and sends the confirms that have accumulated."""
+    """Serves one Publish stream: reads batches of messages, and sends their confirms.
+
+    It stops reading while too many messages are unconfirmed.
+    """
 
     def __init__(
         self, open_session: Callable[[Callable[[], None]], PublisherSession], blocked: str, intake: Intake
     ) -> None:
-        """`open_session` is given the function that wakes the stream. `blocked` is as for `block`."""
+        """Create the stream and its publisher session.
+
+        `open_session` returns the session. It is given a callback with which the session wakes this stream. `blocked`
+        is the reason why publishing is blocked, or empty if it is not.
+        """
         self._session = open_session(self._wake)
         self._intake = intake
         self._blocked = blocked
         self._reported_blocked = ""
         self._wakeup = Flag()
-        """Set when there is a response to send or the reader has finished."""
+        """Flag that is set when there is a response to send or the request reader has finished."""
         self._has_capacity = Flag()
         self._submitted = 0
         """Number of messages passed to the session."""
         self._written = 0
-        """Number of messages whose outcome has been sent."""
+        """Number of published messages whose confirm or refusal has been sent to the client."""
         self._has_owner = False
         self._wants_heartbeats = False
         self._ended: ServiceError | None = None
         self._reading: asyncio.Task[None] | None = None
 
     def end(self) -> None:
-        """Stop reading. The stream ends once every message read has its outcome."""
+        """Stop reading requests because the Store is shutting down.
+
+        The stream ends with an error once every message that was read has its outcome.
+        """
         self.fail(shutting_down())
 
     def _shed(self) -> None:
         self.fail(out_of_memory())
 
     def fail(self, error: ServiceError) -> None:
-        """Like `end`, with another error."""
+        """Stop reading, and end the stream with `error` once every message read has its outcome."""
         self._ended = error
         if self._reading:
             self._reading.cancel()
@@ -67,7 +77,7 @@ class PublishStream:
         self._wake()
 
     def heartbeat(self) -> pb.PublishResponse | None:
-        """Return a response without news, if the client has asked for heartbeats."""
+        """Return an empty response if the client has asked for heartbeats, and otherwise None."""
         return pb.PublishResponse() if self._wants_heartbeats else None
 
     def _wake(self) -> None:
@@ -119,7 +129,10 @@ class PublishStream:
             raise
 
     async def _read_one(self, requests: AsyncIterator[PublishBatch], previous: int | None) -> int | None:
-        """Publish the next request and return its size, or None at the end. No request outlives this call."""
+        """Read and publish the next request, and return its size, or None at the end of the stream.
+
+        No reference to the request remains after this call, so its memory can be freed.
+        """
         # Before the read: a client that does not read its confirms must not occupy the budget of all publishers.
         while self._submitted - self._written >= MAX_UNCONFIRMED:
             self._has_capacity.clear()

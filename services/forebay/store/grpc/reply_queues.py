@@ -13,7 +13,10 @@ KEY_BYTES = range(16, 65)
 
 
 async def open_reply_queue(session: Session, start: pb.ConsumeStart) -> Queue:
-    """Create a queue that ends with the session. It replaces that of an earlier stream with the same key."""
+    """Create the temporary queue from which a Consume stream receives direct replies.
+
+    The queue is deleted when the session closes. It replaces the queue of an earlier stream with the same reply key.
+    """
     host, local = split(start.queue)
     if len(start.reply_key) not in KEY_BYTES:
         raise invalid_field("start.reply_key", f"has {len(start.reply_key)} bytes: use 16 to 64 random ones")

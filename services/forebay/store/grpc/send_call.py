@@ -18,30 +18,36 @@ from forebay.store.queueing.publishing.messages import PublishBatch
 from forebay.store.queueing.publishing.pending_confirm import PendingConfirm
 
 MAX_MESSAGES = 1000
-"""It keeps the response within gRPC's default receive limit."""
+"""Maximum number of messages in a Send request, which keeps the response within gRPC's default receive limit."""
 BLOCKED_RETRY_SECONDS = 1.0
 ONE_CONFIRMED = pb.SendResponse(results=[pb.SendResult(outcome=pb.OUTCOME_CONFIRMED)]).SerializeToString()
 
 
 class SendCall:
-    """Refuses its request instead of holding it during an alarm, so the caller knows that nothing was stored."""
+    """Serves one Send call.
+
+    During an alarm it refuses the request instead of waiting, so the caller knows that nothing was stored.
+    """
 
     def __init__(self, publisher: SharedPublisher, blocked: str, intake: Intake, owners: PublisherOwners) -> None:
-        """`blocked` is as for `block`."""
+        """Create the call. `blocked` is the reason why publishing is blocked, or empty."""
         self._publisher = publisher
         self._intake = intake
         self._owners = owners
         self._reading: asyncio.Task[object] | None = None
-        """The task of the call while it reads, unless a refusal has cancelled it."""
+        """The task that is reading this call's request, so that a refusal can cancel it; otherwise None."""
         self._refusal: ServiceError | None = None
         self.block(blocked)
 
     def end(self) -> None:
-        """Refuse the request, unless it has been published."""
+        """Refuse the call because the Store is shutting down, unless its messages are already published."""
         self._refuse(shutting_down())
 
     def block(self, reason: str) -> None:
-        """Like `end`, unless the reason is empty."""
+        """Fail this Send call because publishing is blocked for the given `reason`.
+
+        Do nothing if `reason` is empty, or if the call's messages are already published.
+        """
         if reason:
             problem = f"publishing is blocked, and nothing was stored: {reason}"
             self._refuse(UnavailableError(problem, reason="PUBLISHING_BLOCKED", retry_after=BLOCKED_RETRY_SECONDS))
@@ -55,9 +61,10 @@ class SendCall:
     async def run(
         self, requests: AsyncIterator[PublishBatch], authorize: Callable[[], Session], refused: Callable[[str], None]
     ) -> pb.SendResponse:
-        """Read the request within the memory budget, publish it, and wait for its outcomes.
+        """Read the call's request once memory allows, publish its messages, and return the outcome of each.
 
-        `authorize` raises if the caller has lost its access in the meantime. `refused` is as for `CheckedBatches`.
+        `authorize` returns the caller's session, and raises if the caller has lost its access since the call began.
+        `refused` is called with the reason when an invalid message is refused.
         """
         request = await self._read(requests)
         checks = CheckedBatches(requests, authorize(), refused, isolates_faults=True)
@@ -118,9 +125,9 @@ def _response(outcomes: PendingConfirm) -> pb.SendResponse:
     if outcomes.is_confirmed:
         return pb.SendResponse.FromString(ONE_CONFIRMED * outcomes.count)
     response = pb.SendResponse()
-    for each in map(to_confirm, outcomes.outcomes()):
-        outcome = pb.OUTCOME_FORWARDED if each.forwarded else each.outcome
-        result = pb.SendResult(outcome=outcome, reason=each.reason, too_large=each.too_large, code=each.code)
-        result.transient = each.transient
-        response.results.extend([result] * each.count)
+    for run in map(to_confirm, outcomes.outcomes()):
+        outcome = pb.OUTCOME_FORWARDED if run.forwarded else run.outcome
+        result = pb.SendResult(outcome=outcome, reason=run.reason, too_large=run.too_large, code=run.code)
+        result.transient = run.transient
+        response.results.extend([result] * run.count)
     return response

@@ -12,9 +12,10 @@ from forebay.store.queueing.publishing.messages import Messages
 
 
 class PublisherSession(Protocol):
-    """The queue side of one Publish stream. Methods run on the event loop and never block.
+    """The interface through which one Publish stream passes messages to the queues, and gets their confirms.
 
-    It wakes the stream when `take` has outcomes or `unconfirmed_bytes` decreases.
+    Methods run on the event loop and never block. The session wakes the stream when `take` has new confirms, or when
+    `unconfirmed_bytes` decreases.
     """
 
     unconfirmed_bytes: int
@@ -24,7 +25,11 @@ class PublisherSession(Protocol):
         ...
 
     def keep_key_order(self, held_keys: Sequence[int]) -> None:
-        """After `open`: apply the fields of `PublishRequest` with these names. Raises `InvalidArgumentError`."""
+        """Turn on ordering by key: after a message is refused, later ones with its ordering key are refused too.
+
+        This keeps them from overtaking the refused message. See `PublishRequest.keep_key_order` and
+        `PublishRequest.held_keys`. Call it after `open`. Raises `InvalidArgumentError`.
+        """
         ...
 
     def publish(self, first: int, messages: Messages) -> None:
@@ -45,9 +50,10 @@ class PublisherSession(Protocol):
 
 
 class ConsumerSession(Protocol):
-    """The queue side of one Consume stream. Methods run on the event loop and never block.
+    """The interface through which one Consume stream receives messages from its queue and acknowledges them.
 
-    It wakes the stream when `take` has a response, and when it fails or becomes idle.
+    Methods run on the event loop and never block. The session wakes the stream when `take` has a response to send, when
+    the session fails, and when `idle` becomes true.
     """
 
     @property
@@ -68,7 +74,10 @@ class ConsumerSession(Protocol):
         ...
 
     def flush(self) -> None:
-        """Report the acknowledgements so far once they are durable, even if the consumer is quiet."""
+        """Ask the queue to tell the client once its acknowledgements so far are durable.
+
+        This works even if the client has turned off automatic reports of durable acknowledgements.
+        """
         ...
 
     def take(self) -> bytes | None:
@@ -93,14 +102,17 @@ class ConsumerSession(Protocol):
 
 
 class MqttSessions(Protocol):
-    """The administration of the MQTT state."""
+    """The operations with which gRPC handlers list, delete and load MQTT sessions and retained messages."""
 
     async def list_sessions(self, caller: Principal, request: pb.ListSessionsRequest) -> Listing[Any, pb.SessionStatus]:
         """Return the sessions that the caller may see."""
         ...
 
     async def delete_sessions(self, caller: Principal, request: pb.DeleteSessionRequest) -> pb.DeleteSessionResponse:
-        """End the sessions with a client ID, durably."""
+        """Delete MQTT sessions, and wait until the deletion is durable.
+
+        The request gives either a client ID or criteria for selecting offline sessions.
+        """
         ...
 
     async def list_retained(

@@ -11,48 +11,63 @@ from forebay.store.access.principal import Principal
 CHANNEL_BYTES, CONSUMER_BYTES = 2500, 2400
 """Estimated memory of an AMQP channel and of a consumer."""
 ORIGIN_REFUSED = "ORIGIN_REFUSED"
-"""The reason of an error that may be due to the client's web page."""
+"""Error reason for refusing a WebSocket client when the cause may be that its `Origin` is not allowed."""
 
 
 class Client(Protocol):
-    """The listener's side of a connection."""
+    """The services that a listener offers to the protocol handler of one connection.
+
+    They include login, limits and the reporting of errors.
+    """
 
     listener: str
-    """Its name in `spec.listeners`."""
+    """The name of the connection's listener in `spec.listeners`."""
     peer: str
     """The client's own network address, also if a mirror relays it."""
     client_id: str
-    """Names the client in events. The protocol sets it."""
+    """The ID that identifies the client in events. The protocol sets it."""
     has_certificate: bool
-    """Whether its certificate names a user. Some clients ignore their password if a certificate login is offered."""
+    """Whether the client presented a TLS certificate that names a user.
+
+    It decides whether to offer a login by certificate. Some clients ignore their password once that is offered.
+    """
 
     async def login(self, name: str, password: bytes | None) -> Principal:
-        """Authenticate by password, or by certificate if that is None. Raises `UnauthenticatedError`."""
+        """Authenticate the client by `password`, or by its certificate if `password` is None.
+
+        Raises `UnauthenticatedError`.
+        """
         ...
 
     def has_password(self, name: str) -> bool:
-        """Return whether a user or device can log in with this name."""
+        """Return whether `name` is the login name of a user or device that has a password."""
         ...
 
     async def login_anonymously(self, name: str) -> Principal:
-        """Act as the user that clients without credentials become. Raises like `login`."""
+        """Log in as `name`, the user for clients without credentials. Raises like `login`."""
         ...
 
     def opened(self, virtual_host: str) -> None:
-        """End the handshake. Raises `ServiceError` if the host is unknown or forbidden, or a limit is reached."""
+        """Complete the handshake. Raises `ServiceError` if the host is unknown or forbidden, or a limit is reached."""
         ...
 
     @property
     def is_current(self) -> bool:
-        """False once its login has been changed or revoked, so that the connection is about to end."""
+        """Whether the client's login is still valid. If it was changed or revoked, the connection is about to close."""
         ...
 
     def check_relay(self) -> asyncio.Future[bool] | None:
-        """Find out whether the mirror that relays the connection still runs. None if it is not relayed."""
+        """Return a future for whether the mirror pod that forwards this connection to the primary is still running.
+
+        Return None if the client is connected directly.
+        """
         ...
 
     def count_channels(self, count: int) -> None:
-        """Set the number of its channels. Raises `ResourceExhaustedError` if a higher one exceeds a limit."""
+        """Record how many AMQP channels the connection has open.
+
+        Raises `ResourceExhaustedError` if an increase exceeds a limit.
+        """
         ...
 
     def add_consumers(self, change: int) -> None:
@@ -64,7 +79,7 @@ class Client(Protocol):
         ...
 
     def note(self, reason: str, problem: str) -> None:
-        """Record an event that is not a refusal."""
+        """Record something that happened to the connection, other than a refusal, as a client event."""
         ...
 
     def closed(self) -> None:
@@ -77,7 +92,7 @@ class ChannelStatus(NamedTuple):
 
     number: int
     consumers: list[tuple[str, str]]
-    """The queue and tag of each."""
+    """The queue name and consumer tag of each of the channel's consumers."""
     prefetch: int
     confirm: bool
     transactional: bool
@@ -86,7 +101,7 @@ class ChannelStatus(NamedTuple):
 
 
 class ClientProtocol(asyncio.Protocol, ABC):
-    """The protocol's side of a connection."""
+    """Base class for the handler that speaks a protocol, such as AMQP or MQTT, on one client connection."""
 
     __slots__ = ()
 
@@ -96,14 +111,17 @@ class ClientProtocol(asyncio.Protocol, ABC):
 
     @abstractmethod
     def end(self, error: ServiceError) -> None:
-        """Stop serving at once, send the reason if possible, and close."""
+        """Close the connection at once, first sending `error` to the client if that is possible."""
 
     @abstractmethod
     def describe(self, status: pb.ConnectionStatus) -> None:
-        """Set the fields other than `peer`, `user`, `virtual_host`, `tls` and `since`."""
+        """Fill in the protocol-specific fields of a connection's status.
+
+        The listener itself sets `peer`, `user`, `virtual_host`, `tls` and `since`.
+        """
 
     def channels(self) -> list[ChannelStatus]:
-        """Describe its channels, if the protocol has any."""
+        """Return the status of the connection's channels, if the protocol has any."""
         return []
 
     @property

@@ -7,18 +7,24 @@ from forebay.pb.store.v1 import store_pb2 as pb
 
 MAX_EVENTS = 1000
 MAX_FAILED_LOGINS_PER_HOST = 100
-"""So that a client that tries many names does not displace the events of others."""
+"""Maximum number of failed-login events kept per host, so that one client cannot displace those of others."""
 MAX_MESSAGE_LENGTH = 600
 
 
 class ClientEvents:
-    """The most recent events. Repeats are merged, so that a client in a loop does not displace the others."""
+    """A log of recent client events, such as refused logins and disconnections.
+
+    Repeats of an event are merged, so that one client in a retry loop does not push out the events of other clients.
+    """
 
     def __init__(self) -> None:
         self._events: OrderedDict[tuple[str, ...], pb.ClientEvent] = OrderedDict()
 
     def add(self, host: str, event: pb.ClientEvent) -> None:
-        """Record an event of a client on a host."""
+        """Record a client event from the network address `host`.
+
+        It replaces an earlier event of the same client with the same reason, and continues that event's count.
+        """
         # A failed login has no user, so only its message tells the clients of one host or proxy apart.
         identity = event.message if event.reason == "LOGIN_FAILED" else event.user
         key = (host, identity, event.client_id, event.reason)
@@ -37,5 +43,5 @@ class ClientEvents:
             del self._events[keys[0]]
 
     def newest_first(self) -> list[pb.ClientEvent]:
-        """Return the events."""
+        """Return the recorded client events, such as refused logins, newest first."""
         return list(reversed(self._events.values()))

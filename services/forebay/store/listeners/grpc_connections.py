@@ -1,4 +1,7 @@
-"""Logs gRPC callers in, and presents their calls as connections that are listed, counted and closed like the others."""
+"""Authenticates gRPC callers, and groups their calls into connections.
+
+These can then be listed, counted and closed like AMQP and MQTT connections.
+"""
 
 from collections.abc import Callable, Hashable
 from contextlib import suppress
@@ -20,10 +23,11 @@ Credentials = tuple[str, bytes]
 
 
 class GrpcConnection(Connection):
-    """The calls from one socket with the same login and virtual host.
+    """The gRPC calls from one socket with the same login and virtual host, presented as one connection.
 
-    gRPC does not report when a socket opens or closes. So a connection begins with a call, and a user's lasts a little
-    beyond its last one, which spares the next call a login.
+    gRPC does not report when a socket opens or closes, so the connection is created at its first call. If a user has
+    logged in, the connection is kept for a short time after its last call. The next call then does not have to log in
+    again.
     """
 
     def __init__(self, owner: Connections, call: OpenCall, forget: Callable[[], object]) -> None:
@@ -53,14 +57,14 @@ class GrpcConnection(Connection):
         self._owner.admit_grpc(self)
 
     def check(self) -> None:
-        """Raise `UnavailableError` if its user, its password or its virtual host has been changed or removed."""
+        """Raise `UnavailableError` if the connection's user, password or virtual host has been changed or removed."""
         try:
             self._check_access()
         except ServiceError as error:
             raise user_changed() if self.user else error from None
 
     def status(self) -> pb.ConnectionStatus:
-        """Describe it. Its streams count as channels."""
+        """Return the connection's status. Its streams count as channels."""
         status = self._common_status()
         status.protocol = "gRPC"
         status.name = self._name
@@ -71,20 +75,27 @@ class GrpcConnection(Connection):
         return status
 
     def end(self, error: ServiceError) -> None:
-        """End its streams. The socket stays open, because it may be a mirror's."""
+        """End the connection's gRPC calls with an error, and forget the connection.
+
+        The socket stays open, because it may belong to a mirror that forwards calls.
+        """
         for call in self.calls:
             call.end(error)
         self.abort()
 
     def abort(self) -> None:
-        """Forget it, so that the next call logs in again."""
+        """Forget the connection, so that the next call logs in again."""
         if self in self._owner.grpc:
             self._owner.remove(self)
             self._forget()
 
 
 class GrpcConnections(Logins):
-    """Finds the connection of each call. Callers without a user have one only while they have a stream."""
+    """Authenticates gRPC calls, and assigns each to the `GrpcConnection` that represents its client.
+
+    A client that has not logged in as a user counts as a connection only while it has an open stream, or a call that
+    names a virtual host.
+    """
 
     def __init__(self, connections: Connections, callers: GrpcCallers) -> None:
         self._connections = connections
@@ -93,7 +104,10 @@ class GrpcConnections(Logins):
         self._by_call: dict[OpenCall, GrpcConnection] = {}
 
     def identify(self, call: OpenCall) -> bool:
-        """See `Logins`."""
+        """Authenticate a gRPC call by the password in its metadata, if any, and return whether it is logged in.
+
+        For a call that is logged in, the user's permissions apply instead of the Store's access rules. See `Logins`.
+        """
         if connection := self._by_call.get(call):
             connection.check()
         elif not call.method.startswith(HEALTH) and (credentials := read_credentials(call.metadata)):
@@ -102,7 +116,10 @@ class GrpcConnections(Logins):
         return call.login is not None
 
     def enter(self, call: OpenCall, *, streaming: bool) -> None:
-        """See `Logins`."""
+        """Record that an authorized gRPC call has started on its connection. `leave` records its end.
+
+        If the caller is logged in as a user, also set `call.tenant` to the connection's virtual host. See `Logins`.
+        """
         connection = self._connection_of(call, streaming)
         if connection is None:
             return
@@ -115,7 +132,10 @@ class GrpcConnections(Logins):
         self._connections.idle.pop(connection, None)
 
     def leave(self, call: OpenCall) -> None:
-        """See `Logins`."""
+        """Record that a gRPC call has ended, and remove it from its connection.
+
+        A call that `enter` has not recorded is ignored.
+        """
         if connection := self._by_call.pop(call, None):
             connection.calls.remove(call)
             if not connection.calls:

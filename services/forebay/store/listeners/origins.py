@@ -10,7 +10,10 @@ _DEFAULT_PORTS = {"http": 80, "https": 443}
 
 
 class PageTrust(NamedTuple):
-    """A browser lends its address and its certificate to any page, so those identify only trusted pages."""
+    """Whether a web page may connect, and be identified by the browser's IP address and client certificate.
+
+    A browser uses its address and certificate for any page, so they count only for trusted pages.
+    """
 
     connect: bool = True
     address: bool = True
@@ -24,7 +27,10 @@ class _Origin(NamedTuple):
 
 
 def trust_of(origin: str | None, host: str, allowed: Iterable[str]) -> PageTrust:
-    """Judge a request by its `Origin` and `Host` headers. Browsers always send an origin."""
+    """Decide how far to trust the web page behind a WebSocket request, from its `Origin` and `Host`.
+
+    A request without an origin is not from a browser, and is trusted.
+    """
     if origin is None:
         return PageTrust()
     page = _parse(origin)

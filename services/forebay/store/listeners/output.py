@@ -1,4 +1,8 @@
-"""The output of a connection. Large payloads are written as the client reads, so that slow clients share them."""
+"""Buffers the outgoing bytes of a client connection.
+
+A large payload is written in chunks, as fast as the client reads. Slow clients can then share one copy of it, instead
+of each buffering its own.
+"""
 
 import asyncio
 from collections.abc import Callable
@@ -7,7 +11,7 @@ from dataclasses import dataclass
 from forebay.store.broker.payloads import Payloads
 
 CHUNK_BYTES = 64 << 10
-"""A larger payload should be written with `write_payload`."""
+"""Size in bytes of the chunks in which output is written. A larger payload should use `write_payload`."""
 
 
 @dataclass(slots=True)
@@ -19,7 +23,11 @@ class _Payload:
 
 
 class Output:
-    """The protocol maintains `writable`, calls `flush` when that becomes true, and `discard` at the end."""
+    """The output buffer of a client connection, which writes large payloads as fast as the client reads.
+
+    The protocol handler must keep `writable` up to date, call `flush` when it becomes true, and call `discard` when the
+    connection ends.
+    """
 
     __slots__ = ("_payloads", "_transport", "_waiting", "closing", "writable")
 
@@ -42,7 +50,10 @@ class Output:
             self._waiting.append(bytearray(data))
 
     def write_payload(self, data: bytes, step: int = CHUNK_BYTES, encode: Callable[[bytes], bytes] = bytes) -> None:
-        """Like `write`, in parts of `step` bytes that pass through `encode`."""
+        """Send a large payload in parts of `step` bytes, as fast as the client reads them.
+
+        Each part is passed through `encode` before it is written.
+        """
         if self.closing or self._transport.is_closing():
             return
         payload = _Payload(data, step, encode)
@@ -51,7 +62,7 @@ class Output:
             self._waiting.append(payload)
 
     def _write_parts(self, payload: _Payload) -> bool:
-        """Write for as long as the client reads, and return whether the payload is complete."""
+        """Write parts of a large payload while the transport accepts them. Return whether all parts are written."""
         while (start := payload.written) < len(payload.data):
             if not self.writable or self._transport.is_closing():
                 return False
@@ -60,7 +71,10 @@ class Output:
         return True
 
     def flush(self) -> None:
-        """Write what is waiting, for as long as the client reads. Do not call it from within `resume_writing`."""
+        """Write the buffered output until it is all sent or the transport is full.
+
+        Do not call it from within `resume_writing`.
+        """
         while self._waiting and self.writable and not self._transport.is_closing():
             if isinstance(first := self._waiting[0], bytearray):
                 self._transport.write(bytes(first))
@@ -73,17 +87,17 @@ class Output:
                 self.close()
 
     def close(self) -> None:
-        """Close the transport after what is waiting."""
+        """Close the transport once the buffered output has been written."""
         self.closing = True
         if not self._waiting:
             self._transport.close()
 
     def discard(self) -> None:
-        """Drop what is waiting, and write no more."""
+        """Drop the buffered output, and ignore all further writes."""
         waiting, self._waiting, self.closing = self._waiting, [], True
-        for each in waiting:
-            if isinstance(each, _Payload):
-                self._payloads.release(each.data)
+        for part in waiting:
+            if isinstance(part, _Payload):
+                self._payloads.release(part.data)
 
     @property
     def ready(self) -> bool:
@@ -92,7 +106,10 @@ class Output:
 
     @property
     def buffered_bytes(self) -> int:
-        """Its share of the output that clients have not read."""
+        """The bytes that are waiting to be sent to this client.
+
+        The size of a large payload that several clients share is divided among them.
+        """
         share = self._payloads.share
-        waiting = sum(len(each) if isinstance(each, bytearray) else share(each.data) for each in self._waiting)
+        waiting = sum(len(part) if isinstance(part, bytearray) else share(part.data) for part in self._waiting)
         return self._transport.get_write_buffer_size() + waiting

@@ -1,7 +1,8 @@
-"""Relays client connections from a mirror to the primary, byte for byte, so TLS stays end to end.
+"""Relays client connections from a mirror pod to the primary pod, byte for byte, so TLS stays end to end.
 
-The primary sends a nonce. The mirror answers with the listener's name and the client's address, signed with a key that
-the primary gives only to the Store's pods, over gRPC. The primary accepts with one byte.
+A relayed connection starts with a handshake. The primary sends a nonce. The mirror answers with the listener's name and
+the client's address, and signs them with a key. The primary gives that key only to the Store's own pods, over gRPC. The
+primary then sends one byte to accept the connection.
 """
 
 import asyncio
@@ -22,17 +23,27 @@ from forebay.store.replication.cluster import Cluster
 
 NONCE_BYTES = KEY_BYTES = SIGNATURE_BYTES = 32
 CLAIM = struct.Struct(f"!16p56p{RUN_BYTES}sH")
-"""The listener's name, the client's host, the mirror's run (padding to release 0.3.0) and the client's port."""
+"""Binary layout of the header that a mirror pod sends when it relays a client connection to the primary.
+
+The fields are the listener name, the client's host, the mirror's run ID and the client's port. The run ID identifies
+one start of the mirror; see `run_of`. Release 0.3.0 treats it as padding.
+"""
 OFFER = struct.Struct(f"!H{KEY_BYTES}s")
-"""The primary's relay port and key."""
+"""Binary layout of what a pod tells the mirrors so that they can relay clients to it: its relay port and key."""
 ACCEPTED = b"\x01"
 CONNECT_SECONDS = 3.0
 MAX_SLEEP_MS = 65_535 * 1500
-"""The longest silence that an MQTT keep-alive allows."""
+"""The longest time in milliseconds for which MQTT lets a client with a keep-alive stay silent.
+
+It is 1.5 times the maximum keep-alive interval.
+"""
 
 
 class Relay:
-    """Both ends of the relay's handshake. `primary` returns the name of that pod, or "" during an election."""
+    """Both ends of the handshake with which a mirror pod relays a client to the primary.
+
+    `primary` returns the name of the primary pod, or "" during an election.
+    """
 
     def __init__(self, cluster: Cluster, primary: Callable[[], str]) -> None:
         self.port = 0
@@ -45,19 +56,22 @@ class Relay:
 
     @property
     def target(self) -> str:
-        """The primary, if that is another pod."""
+        """The name of the primary pod, or empty if it is this pod or there is none."""
         return "" if (name := self.primary()) == self._cluster.name else name
 
     def set_mirrors(self, count: int) -> None:
-        """Set the number of the other pods."""
+        """Set the Store's number of mirrors, which determines the pods that may relay connections here."""
         self.probe.pods = self._cluster.peers(count)
 
     def offer(self) -> bytes:
-        """Return what another pod needs to relay to this one."""
+        """Return this pod's encoded relay port and key, or b"" if it accepts no relayed connections."""
         return OFFER.pack(self.port, self._key) if self.port else b""
 
     async def accept(self, mirror: socket.socket) -> tuple[str, Address, bytes]:
-        """Return the listener, the client and the mirror's run. Raises `OSError` or `PermissionDeniedError`."""
+        """Authenticate a relaying mirror, and return the listener name, the client address and the mirror's run ID.
+
+        Raises `OSError` or `PermissionDeniedError`.
+        """
         loop, nonce = asyncio.get_running_loop(), secrets.token_bytes(NONCE_BYTES)
         await loop.sock_sendall(mirror, nonce)
         claim, signature = await _receive(mirror, CLAIM.size), await _receive(mirror, SIGNATURE_BYTES)
@@ -68,7 +82,7 @@ class Relay:
         return listener.decode(), Address(host.decode(), port), run
 
     async def connect(self, pod: str, listener: str, client: Address) -> socket.socket:
-        """Open a connection to a pod on behalf of a client. Raises `OSError`."""
+        """Open a socket to another pod of the Store, through which to relay a client's connection. Raises `OSError`."""
         if pod not in self._offers:
             self._offers[pod] = asyncio.create_task(self._cluster.relay_offer(pod, CONNECT_SECONDS))
         try:
@@ -104,7 +118,10 @@ async def _dial(host: str, port: int, key: bytes, claim: bytes) -> socket.socket
 
 
 def prepare(connection: socket.socket) -> None:
-    """Send small writes at once, and detect a vanished peer within two minutes even without heartbeats."""
+    """Configure a socket with TCP_NODELAY and TCP keep-alive, and make it non-blocking.
+
+    A vanished peer is then detected within two minutes, even without heartbeats.
+    """
     connection.setblocking(False)
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
     for option, value in ("TCP_NODELAY", 1), ("TCP_KEEPIDLE", 60), ("TCP_KEEPINTVL", 10), ("TCP_KEEPCNT", 6):
@@ -113,7 +130,7 @@ def prepare(connection: socket.socket) -> None:
 
 
 def allow_sleep(connection: socket.socket) -> None:
-    """Leave it to the keep-alive of an MQTT client how long it may be unreachable, also while data waits for it."""
+    """Turn off TCP keep-alive and extend the TCP timeout, so that MQTT's keep-alive decides when a client is gone."""
     connection.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 0)
     with suppress(AttributeError):
         connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, MAX_SLEEP_MS)
@@ -136,18 +153,22 @@ class Pipe(asyncio.Protocol):
     lost = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Keep the transport."""
+        """Store the transport, and close it if the other side is already lost."""
         self.transport = cast("asyncio.Transport", transport)
         if self.other.lost:
             transport.close()
 
     def data_received(self, data: bytes) -> None:
-        """Pass data on. Clients speak first, so the primary sends none before the client's side is connected."""
+        """Forward received bytes to the other side of the relayed connection.
+
+        Nothing is lost while the client's side is still being set up, because the primary only ever sends after the
+        client has.
+        """
         if other := self._other():
             other.write(data)
 
     def pause_writing(self) -> None:
-        """Stop reading from the other side."""
+        """Stop reading from the opposite socket of the relay, because this socket's write buffer is full."""
         if other := self._other():
             other.pause_reading()
 
@@ -157,7 +178,7 @@ class Pipe(asyncio.Protocol):
             other.resume_reading()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Close the other side once it has sent its data."""
+        """Handle the loss of this socket: close the opposite socket of the relay once its output is sent."""
         self.lost = True
         if other := self._other():
             other.close()
@@ -176,13 +197,16 @@ class RelayedConnection(Pipe, ClientProtocol):
         self._client, self._relay, self._pod = client, relay, pod
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Read only while nothing waits to be sent, so that the client's last bytes precede its disconnection."""
+        """Start relaying, and turn off write buffering toward the primary.
+
+        The primary then gets the client's last bytes before it learns that the client has disconnected.
+        """
         super().connection_made(transport)
         if other := self._other():
             other.set_write_buffer_limits(0)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Close the primary's side."""
+        """Handle the loss of the client's connection by aborting the relay's connection to the primary."""
         self.abort()
         self._client.closed()
 
@@ -193,18 +217,18 @@ class RelayedConnection(Pipe, ClientProtocol):
                 side.transport.abort()
 
     def tick(self, now: float) -> None:
-        """Close if another pod has become the primary: the former one may never answer."""
+        """Abort the relayed connection if another pod has become the primary. The former primary may never answer."""
         if self._relay.primary() not in ("", self._pod):
             self.abort()
 
     def end(self, error: ServiceError) -> None:
-        """Close without a reason, since the mirror does not speak the protocol."""
+        """Abort the relayed connection. The client is not told why, since a mirror only passes bytes on."""
         self.abort()
 
     def describe(self, status: pb.ConnectionStatus) -> None:
-        """Leave the description to the primary."""
+        """Do nothing, because the primary describes a relayed connection."""
 
     @property
     def buffered_bytes(self) -> int:
-        """See `ClientProtocol`."""
+        """The memory that closing the connection would free."""
         return sum(side.transport.get_write_buffer_size() for side in (self, self.other) if side.transport)

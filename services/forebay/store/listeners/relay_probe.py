@@ -1,4 +1,7 @@
-"""Tells the loss of a mirror from that of its client: to the primary, both only close the relayed connection."""
+"""Finds out whether a relayed connection closed because the client left, or because the mirror pod stopped.
+
+A mirror relays its clients' connections to the primary. In both cases, the primary only sees that connection close.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
@@ -8,18 +11,32 @@ from typing import NamedTuple
 
 RUN_BYTES = 8
 UNKNOWN_RUN = bytes(RUN_BYTES)
-"""What a mirror of release 0.3.0 sends."""
+"""The all-zero process ID, which means that the relaying mirror's process is unknown.
+
+Mirror pods of release 0.3.0 send it, because they do not identify their process.
+"""
 GATHER_SECONDS = 0.1
-"""The connections that end within this time share one probe."""
+"""Seconds to wait before asking whether the mirror pods that relay client connections still run.
+
+Connections that end within this time share one such check.
+"""
 
 
 def run_of(offer: bytes) -> bytes:
-    """Return the identity of the process that makes this offer to relay."""
+    """Return an ID for a pod's current process, by hashing `offer`.
+
+    `offer` is the encoded relay port and key that the process announces. A restarted pod has a new key, and so a new
+    ID.
+    """
     return sha256(offer).digest()[:RUN_BYTES]
 
 
 class RelayProbe:
-    """`get_offer` asks a pod for its offer, which is empty if the pod is stopping or does not answer."""
+    """Checks whether the mirror processes that relay connections still run.
+
+    `get_offer` asks a pod for its encoded relay port and key. The answer is empty if the pod is stopping or does not
+    respond.
+    """
 
     def __init__(self, get_offer: Callable[[str], Awaitable[bytes]]) -> None:
         self.pods: Sequence[str] = ()
@@ -29,7 +46,10 @@ class RelayProbe:
         self._tasks: set[asyncio.Task[None]] = set()
 
     def check(self, run: bytes) -> asyncio.Future[bool]:
-        """Find out whether a process still relays after this moment. For an unknown one, all pods must."""
+        """Return a future for whether the mirror process with the ID `run` is still relaying connections.
+
+        An old mirror sends `UNKNOWN_RUN`, which identifies no process. The result is then true only if all pods answer.
+        """
         if not self._gathering:
             task = asyncio.create_task(self._probe())
             self._tasks.add(task)
@@ -52,11 +72,11 @@ class RelayProbe:
 
 
 class Relaying(NamedTuple):
-    """The process that relays a connection."""
+    """The mirror process that relays a client's connection to this pod."""
 
     probe: RelayProbe
     run: bytes
 
     def check(self) -> asyncio.Future[bool]:
-        """See `RelayProbe.check`."""
+        """Return a future for whether the mirror process that relays this connection still runs."""
         return self.probe.check(self.run)

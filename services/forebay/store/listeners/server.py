@@ -36,9 +36,9 @@ if TYPE_CHECKING:
 RELAY = "relay"
 POLL_SECONDS, POLLS_PER_TICK = 0.1, 5
 HOLD_SECONDS = 15.0
-"""Time that a new connection waits for a primary."""
+"""Maximum seconds that a new client connection waits for some pod to become the primary and serve it."""
 FAREWELL_SECONDS = 1.0
-"""Time that clients have at shutdown to receive the reason."""
+"""Seconds that connections get at shutdown to send clients the reason for closing, before they are aborted."""
 
 log = structlog.stdlib.get_logger(__name__)
 
@@ -49,7 +49,7 @@ class OpenListener(NamedTuple):
     name: str
     address: Address
     expires: datetime | None
-    """When its certificate does; None without TLS."""
+    """The expiry of the listener's certificate, or None without TLS."""
 
 
 class Listeners:
@@ -58,7 +58,10 @@ class Listeners:
     def __init__(self, connections: Connections, relay: Relay | None) -> None:
         self.grpc = GrpcSettings()
         self.protocols: Mapping[str, Callable[[Client], ClientProtocol]] = {}
-        """The protocol of each listener. Empty until this pod serves."""
+        """The factory for each listener's protocol handler, by listener name.
+
+        It is empty until this pod serves clients.
+        """
         self._connections = connections
         self._relay = relay
         self._acceptors: dict[str, tuple[Address, Acceptor]] = {}
@@ -93,7 +96,10 @@ class Listeners:
         return self._violations
 
     def _load_tls(self, name: str, spec: Any, namespace: str, document: ConfigDocument) -> bool:
-        """Return whether a listener has a certificate, which after an error is its previous one."""
+        """Load a listener's TLS certificate, and return whether the listener now has a certificate.
+
+        If loading fails, the listener keeps its previous certificate.
+        """
         tls = self._tls.setdefault(name, ListenerTls(f"spec.listeners.{name}.tls"))
         tls.requires_certificate = getattr(spec, "require_client_certificate", False)
         if name in MQTT_LISTENERS:
@@ -133,7 +139,7 @@ class Listeners:
         ]
 
     def degradations(self) -> list[Degradation]:
-        """Return the listeners that do not work as configured, and the limits that were reached."""
+        """Return warnings about listeners that do not work as configured, and about limits that clients reached."""
         failed = [Degradation("ListenerFailed", ": ".join(violation)) for violation in self._violations]
         return [*failed, *self._connections.refusals.degradations()]
 
@@ -192,7 +198,10 @@ class Listeners:
             connection.refused("HANDSHAKE_FAILED", f"the handshake failed: {error!r}")
 
     async def _find_primary(self, connection: Connection, accepted: socket.socket, relay: Relay | None) -> bool:
-        """Wait until a pod serves. Return True if that is another one, to which the connection is now relayed."""
+        """Wait until some pod serves clients.
+
+        Return True if it is another pod, to which the connection is then relayed.
+        """
         deadline, delay = time.monotonic() + HOLD_SECONDS, POLL_SECONDS
         connection.deadline = deadline + HANDSHAKE_SECONDS
         failure = UnavailableError("no pod serves the queues: see the Store's status", reason=NO_PRIMARY)
@@ -240,7 +249,11 @@ class Listeners:
 
 
 def _started(connection: Connection, accepted: socket.socket, task: asyncio.Task[None]) -> None:
-    """Clean up, also after a task that was cancelled before its first step."""
+    """Close the accepted socket object after the task that sets up its connection has ended.
+
+    If the task created no transport, report the connection as closed. This works even if the task was cancelled before
+    it began to run.
+    """
     connection.task = None
     with suppress(OSError):
         accepted.close()

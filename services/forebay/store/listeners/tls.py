@@ -18,31 +18,43 @@ if TYPE_CHECKING:
 
 
 class ListenerTls:
-    """Keeps the newest valid certificate."""
+    """The TLS context of one listener, built from the newest valid certificate."""
 
     def __init__(self, path: str) -> None:
-        """`path` is the listener's `tls` field."""
+        """Start without a certificate. `path` is the field path of the listener's `tls`, for error messages."""
         self.context: ssl.SSLContext | None = None
         self.expires: datetime | None = None
         self.checker = CertificateChecker(None)
         self.authorities: frozenset[bytes] = frozenset()
-        """The listener's own CAs for client certificates, in DER."""
+        """The CA certificates, in DER, that are configured for this listener to verify client certificates."""
         self.fleets: frozenset[bytes] = frozenset()
-        """Further CAs, which apply from the next load."""
+        """The CA certificates, in DER, that sign the client certificates of devices that log in under a user.
+
+        A change takes effect when the listener's certificate is next loaded.
+        """
         self.requires_certificate = False
-        """Whether every client needs a certificate, from the next load."""
+        """Whether every client must present a certificate.
+
+        A change applies when the listener's certificate is next loaded.
+        """
         self._path = path
         self._directory: CertificateDirectory | None = None
 
     def use_secret(self, document: ConfigDocument, namespace: str, name: str, *, trust_clients: bool = True) -> None:
-        """Load a Secret. Raises `FieldError`."""
+        """Load the listener's certificate and key from a Kubernetes Secret.
+
+        With `trust_clients`, the Secret's CAs are also used to verify clients. Raises `FieldError`.
+        """
         chain, key = (document.referenced(namespace, name, key, self._path).reveal() for key in (CHAIN, KEY))
         stated = document.secrets[f"{namespace}/{name}"].get(AUTHORITIES) if trust_clients else None
         self._load(chain.encode(), key.encode(), stated.reveal().strip().encode() if stated else b"")
         self._directory = None
 
     def use_files(self, directory: Path | None) -> None:
-        """Follow the files in a directory. Raises `FieldError`."""
+        """Load the listener's certificate from the files in a directory, which `refresh` then watches.
+
+        Raises `FieldError`.
+        """
         if directory is None:
             raise FieldError(self._path, "the Store has no certificate: set this field, or start it with --tls")
         try:
@@ -53,7 +65,7 @@ class ListenerTls:
         self._load(current.chain, current.key, current.authorities, self._directory.external)
 
     def refresh(self) -> None:
-        """Load renewed files."""
+        """Reload the listener's certificate if the files in its directory have changed."""
         if self._directory and self._directory.refresh():
             with suppress(FieldError):
                 self.use_files(self._directory.path)
@@ -67,7 +79,7 @@ class ListenerTls:
                 select_by_name(context, chain, self._new_context(external, authorities), external)
             self.context = context
             with suppress(ValueError, IndexError):  # OpenSSL also accepts other PEM labels.
-                self.expires = min(expiry_of(each) for each in (chain, external) if each)
+                self.expires = min(expiry_of(pem) for pem in (chain, external) if pem)
         except (OSError, ValueError) as error:
             problem = f"expected PEM certificates in {CHAIN} and {AUTHORITIES}, and the unencrypted key in {KEY}"
             raise FieldError(self._path, problem) from error
@@ -87,7 +99,7 @@ class ListenerTls:
 
 
 def trust_anchor(transport: asyncio.BaseTransport) -> bytes:
-    """Return the trusted certificate, in DER, with which the client's was verified."""
+    """Return, in DER, the trusted certificate at the end of the client's verified certificate chain."""
     return certificate_chain(transport.get_extra_info("ssl_object"), verified=True)[-1]
 
 

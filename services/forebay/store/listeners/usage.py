@@ -10,18 +10,24 @@ from forebay.util.plurals import Count
 
 
 class ConnectionUsage:
-    """Methods that add raise `ResourceExhaustedError` at a limit, and then change nothing."""
+    """Counts connections and channels.
+
+    Methods that add raise `ResourceExhaustedError` at a limit, and change nothing.
+    """
 
     def __init__(self, memory: MemoryQuota, descriptors: Quota) -> None:
         self.connections: Counter[str] = Counter()
-        """By login name, like `channels`."""
+        """The number of open connections, by login name."""
         self.channels: Counter[str] = Counter()
         self._memory = memory
         self._descriptors = descriptors
         self._charged: dict[object, tuple[Owner, int]] = {}
 
     def add(self, connection: object, owner: Owner, user: User | None, size: int) -> None:
-        """Count a connection that takes `size` bytes of memory. One without a user is charged only for that."""
+        """Count a connection that takes `size` bytes of memory.
+
+        A connection without a user is charged only for memory.
+        """
         if user:
             _check(user, "connections", self.connections[user.name] + 1, user.login.limits.max_connections)
         problem = self._memory.check(owner, 1, size) or (user and self._descriptors.refusal(owner.host, 1, 1))
@@ -37,7 +43,7 @@ class ConnectionUsage:
         return not (self._memory.login_problem(owner, 1, size) or self._descriptors.problem(owner.host, 1, 1))
 
     def remove(self, connection: object) -> None:
-        """Undo `add`, if it was called."""
+        """Stop counting a connection, if it was counted."""
         if charged := self._charged.pop(connection, None):
             self._charge(*charged, -1)
 
@@ -55,7 +61,10 @@ class ConnectionUsage:
         self._charged[connection] = self._memory.charge(owner, 0, size - before), size
 
     def add_channels(self, connection: object, user: User, change: int, size: int) -> None:
-        """Count opened channels, or closed ones with a negative number. `size` is the connection's new memory."""
+        """Add `change` to a user's number of open AMQP channels; it is negative if channels were closed.
+
+        `size` is the memory in bytes that the connection now takes.
+        """
         if change > 0:
             _check(user, "channels", self.channels[user.name] + change, user.login.limits.max_channels)
         self.resize(connection, size)

@@ -1,4 +1,8 @@
-"""Carries MQTT over WebSocket. Frames are streamed, so the protocol's own limits bound the memory."""
+"""Carries MQTT over WebSocket.
+
+A frame's data is passed on as it arrives, without buffering the whole frame. Memory use is therefore bounded by MQTT's
+own limits.
+"""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -21,7 +25,7 @@ from forebay.store.listeners.origins import trust_of
 SUBPROTOCOLS = ("mqtt", "mqttv3.1")
 MAX_REQUEST_BYTES = 32 << 10
 FRAMES_PER_TURN = 500
-"""Frames after which other connections get a turn."""
+"""Number of frames handled before other connections get a turn on the event loop."""
 _EXPECTED = "this port serves MQTT over WebSocket: connect to a ws:// or wss:// URL, with the subprotocol mqtt"
 
 
@@ -31,18 +35,22 @@ class FramedTransport(asyncio.Transport):
     def __init__(self, socket: asyncio.Transport, protocol: asyncio.Protocol, refuse: Callable[[str], None]) -> None:
         self.writable = True
         self.unparsed_bytes = 0
-        """Size of the last read, until all of its frames are handled."""
+        """Bytes that were read from the socket and are still being split into frames; 0 once all are handled."""
         self._socket = socket
         self._protocol = protocol
         self._refuse = refuse
         self._decoder = Framing(ConnectionType.SERVER)
         self._encoder = Framing(ConnectionType.SERVER)
-        """Separate, because the packets before a client's close frame are still answered."""
+        """The WebSocket framing state for outgoing frames.
+
+        It is separate from the state for input, so that packets which arrived before a client's close frame can still
+        be answered.
+        """
         self._paused = False
         self._reading = True
         self._close_sent = False
         self._close_code: int | None = None
-        """Set when no more input will be read."""
+        """The WebSocket close code, which is set once no more input will be read."""
 
     def receive(self, data: bytes) -> None:
         """Handle input from the socket."""
@@ -99,17 +107,17 @@ class FramedTransport(asyncio.Transport):
             self._send(events.BytesMessage(bytes(data)))
 
     def pause_reading(self) -> None:
-        """See `asyncio.Transport`."""
+        """Stop passing received data to the protocol."""
         self._paused = True
         self._regulate()
 
     def resume_reading(self) -> None:
-        """See `asyncio.Transport`."""
+        """Pass received data to the protocol again."""
         self._paused = False
         asyncio.get_running_loop().call_soon(self._advance)
 
     def can_write_eof(self) -> bool:
-        """See `asyncio.Transport`."""
+        """Return True, because a close frame ends only this side's output."""
         return True
 
     def write_eof(self) -> None:
@@ -118,32 +126,32 @@ class FramedTransport(asyncio.Transport):
         self._close_sent = True
 
     def close(self) -> None:
-        """See `asyncio.Transport`."""
+        """Send the close frame and close the socket."""
         self.write_eof()
         self._socket.close()
 
     def abort(self) -> None:
-        """See `asyncio.Transport`."""
+        """Close the socket at once, without a close frame."""
         self._socket.abort()
 
     def is_closing(self) -> bool:
-        """See `asyncio.Transport`."""
+        """Return whether the socket is closing or closed."""
         return self._socket.is_closing()
 
     def get_write_buffer_size(self) -> int:
-        """See `asyncio.Transport`."""
+        """Return the number of bytes in the socket's write buffer."""
         return self._socket.get_write_buffer_size()
 
     def get_extra_info(self, name: str, default: Any = None) -> Any:
-        """See `asyncio.Transport`."""
+        """Return a property of the underlying socket's transport, such as `peername`."""
         return self._socket.get_extra_info(name, default)
 
 
 class WebSocket(ClientProtocol):
-    """Answers the opening request, at any path, and then stands in for `protocol`."""
+    """Answers the WebSocket opening request, at any path, and then passes the framed data to `protocol`."""
 
     def __init__(self, client: Connection, protocol: ClientProtocol, origins: Callable[[], Sequence[str]]) -> None:
-        """`origins` returns the listener's current `allowedOrigins`."""
+        """Wrap `protocol` in a WebSocket. `origins` returns the listener's current `allowedOrigins`."""
         self._client = client
         self._protocol = protocol
         self._origins = origins
@@ -155,11 +163,11 @@ class WebSocket(ClientProtocol):
         self._framed: FramedTransport | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """See `asyncio.Protocol`."""
+        """Handle a new connection."""
         self._socket = cast("asyncio.Transport", transport)
 
     def data_received(self, data: bytes) -> None:
-        """See `asyncio.Protocol`."""
+        """Handle bytes that have arrived."""
         if self._framed:
             self._framed.receive(data)
         elif not self._socket.is_closing():
@@ -183,11 +191,11 @@ class WebSocket(ClientProtocol):
         handshake = H11Handshake(ConnectionType.SERVER)
         try:
             handshake.receive_data(head)
-            [request] = (each for each in handshake.events() if isinstance(each, events.Request))
+            [request] = (event for event in handshake.events() if isinstance(event, events.Request))
         except (RemoteProtocolError, ValueError):
             self._reject(HTTPStatus.BAD_REQUEST, _EXPECTED)
             return
-        subprotocol = next((each for each in request.subprotocols if each in SUBPROTOCOLS), None)
+        subprotocol = next((name for name in request.subprotocols if name in SUBPROTOCOLS), None)
         origin = dict(request.extra_headers).get(b"origin")
         self._origin = None if origin is None else origin.decode(errors="replace")
         self._host = request.host
@@ -227,26 +235,29 @@ class WebSocket(ClientProtocol):
         self._socket.close()
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """See `asyncio.Protocol`."""
+        """Handle the end of the connection."""
         if self._framed:
             self._protocol.connection_lost(exc)
         else:
             self._client.closed()
 
     def pause_writing(self) -> None:
-        """See `asyncio.Protocol`."""
+        """Handle a full write buffer."""
         if self._framed:
             self._framed.writable = False
             self._protocol.pause_writing()
 
     def resume_writing(self) -> None:
-        """See `asyncio.Protocol`."""
+        """Handle a write buffer that has drained."""
         if self._framed:
             self._framed.writable = True
             self._protocol.resume_writing()
 
     def tick(self, now: float) -> None:
-        """See `ClientProtocol`. It also ends the connection of a page that has lost any trust."""
+        """Run the timers of the inner protocol, and check the client's `Origin` again if `allowedOrigins` has changed.
+
+        The connection is closed if its origin is now trusted less than before.
+        """
         if not self._framed:
             return
         if (origins := self._origins()) != self._checked_origins:
@@ -260,18 +271,18 @@ class WebSocket(ClientProtocol):
         self._protocol.tick(now)
 
     def end(self, error: ServiceError) -> None:
-        """See `ClientProtocol`."""
+        """Stop serving at once, send the reason if possible, and close."""
         if self._framed:
             self._protocol.end(error)
         else:
             self._socket.close()
 
     def describe(self, status: pb.ConnectionStatus) -> None:
-        """See `ClientProtocol`."""
+        """Let the wrapped protocol fill in the connection's status, and add "over WebSocket" to its name."""
         self._protocol.describe(status)
         status.protocol += " over WebSocket"
 
     @property
     def buffered_bytes(self) -> int:
-        """See `ClientProtocol`."""
+        """The memory that closing the connection would free."""
         return self._framed.unparsed_bytes + self._protocol.buffered_bytes if self._framed else len(self._request)

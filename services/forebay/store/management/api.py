@@ -1,4 +1,4 @@
-"""Assembles the management API."""
+"""Builds the HTTP server of the RabbitMQ-compatible management API from all of its routes."""
 
 from forebay.store.broker.broker import Broker
 from forebay.store.listeners.connections import Connections
@@ -14,7 +14,7 @@ from forebay.store.management.server import ManagementServer
 
 
 def management_api(store: str, broker: Broker, connections: Connections, node: Node) -> ManagementServer:
-    """Return the server of a Store with all routes."""
+    """Create a Store's HTTP management API server, with all of its routes."""
     channels = ChannelReports(connections)
     queues = QueueReports(broker, channels)
     clients = ClientReports(connections)
@@ -29,5 +29,5 @@ def management_api(store: str, broker: Broker, connections: Connections, node: N
         NodeReports(broker),
         HealthChecks(broker, connections, node),
     )
-    routes = [route for each in reports for route in each.routes()]
+    routes = [route for report in reports for route in report.routes()]
     return ManagementServer(broker, [*routes, *exchanges.ROUTES, *policies.ROUTES, *changes.ROUTES])

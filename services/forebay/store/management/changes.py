@@ -1,4 +1,7 @@
-"""The routes that declare, purge and delete. They act through a `Session`, so AMQP's permissions and limits apply."""
+"""The management API routes that create and delete queues, exchanges and bindings, and purge queues.
+
+The same permissions and limits apply as for AMQP clients, because both use a `Session`.
+"""
 
 import json
 from http import HTTPStatus
@@ -69,7 +72,7 @@ async def _bind(request: Request) -> Reply:
     binding = _binding(request, key, _arguments(request))
     await request.session.bind(binding)
     parts = request.path["name"], properties_key(arguments.binding_of(binding))
-    return Reply(HTTPStatus.CREATED, location="/".join(quote(each, safe="") for each in parts))
+    return Reply(HTTPStatus.CREATED, location="/".join(quote(part, safe="") for part in parts))
 
 
 async def _unbind(request: Request) -> Reply:

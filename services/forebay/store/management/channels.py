@@ -10,11 +10,11 @@ from forebay.store.management.routes import Json, Request, Route
 from forebay.util.turns import in_turns
 
 ConsumerKey = tuple[str, str, str]
-"""The client's address, the queue and the consumer tag."""
+"""Identifies a consumer by the client's address, the queue and the consumer tag."""
 
 
 class ChannelReports:
-    """A user sees the channels of the connections that it sees."""
+    """Serves the routes that list AMQP channels. A user who may see a connection also sees its channels."""
 
     def __init__(self, connections: Connections) -> None:
         self._connections = connections
@@ -25,7 +25,10 @@ class ChannelReports:
         return [Route("GET", path, self._list) for path in paths]
 
     async def of_consumers(self, request: Request) -> dict[ConsumerKey, list[Json]]:
-        """Return the `channel_details` of the AMQP consumers. Two channels of a connection may use the same tag."""
+        """Return the `channel_details` of each AMQP consumer, by client address, queue and consumer tag.
+
+        Each value is a list, because two channels of one connection may use the same consumer tag.
+        """
         found = defaultdict[ConsumerKey, list[Json]](list)
         async for connection, channel in self._channels(request):
             for queue, tag in channel.consumers:

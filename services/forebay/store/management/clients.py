@@ -15,7 +15,7 @@ from forebay.store.tenancy import repairs
 
 
 class ClientReports:
-    """The name of a connection is its client's address."""
+    """Serves the routes for connections, users and permissions. The name of a connection is its client's address."""
 
     def __init__(self, connections: Connections) -> None:
         self._connections = connections
@@ -45,20 +45,23 @@ class ClientReports:
         ]
 
     async def connections(self, request: Request) -> list[Json]:
-        """Describe the connections that a request covers."""
+        """Describe the connections that the request's user may see, in the requested virtual hosts."""
         return [
-            _describe(each)
-            for each in self._connections.visible_to(request.session.principal)
-            if request.covers(each.virtual_host) and request.path.get("name") in (None, each.peer)
-            if request.path.get("user") in (None, each.user and each.user.name)
+            _describe(conn)
+            for conn in self._connections.visible_to(request.session.principal)
+            if request.covers(conn.virtual_host) and request.path.get("name") in (None, conn.peer)
+            if request.path.get("user") in (None, conn.user and conn.user.name)
         ]
 
     async def users(self, request: Request) -> list[Json]:
-        """Describe the caller, and the users of the virtual hosts that it administers, without any credentials."""
+        """Describe the calling user, and the users of the virtual hosts that the caller administers.
+
+        The descriptions include no credentials.
+        """
         return [_describe_user(user) for user in self._users() if _is_shown(request, user)]
 
     async def permissions(self, request: Request) -> list[Json]:
-        """Describe the permissions of those users."""
+        """Describe the permissions of the users that the caller may see."""
         return [
             {"user": user.name, "vhost": host, **user.hosts[host].model_dump(include={"configure", "write", "read"})}
             for user in self._users()
@@ -66,16 +69,16 @@ class ClientReports:
         ]
 
     async def topic_permissions(self, request: Request) -> list[Json]:
-        """Describe their restrictions on routing keys."""
+        """Describe the routing key restrictions of the users that the caller may see."""
         return [
-            {"user": user.name, "vhost": host, "exchange": each.exchange, "write": each.write, "read": each.read}
+            {"user": user.name, "vhost": host, "exchange": topic.exchange, "write": topic.write, "read": topic.read}
             for user in self._users()
             for host in _shown_hosts(request, user)
-            for each in user.hosts[host].topics
+            for topic in user.hosts[host].topics
         ]
 
     async def _limits(self, request: Request) -> list[Json]:
-        return [{"user": each["name"], "value": each["limits"]} for each in await self.users(request) if each["limits"]]
+        return [{"user": user["name"], "value": user["limits"]} for user in await self.users(request) if user["limits"]]
 
     async def _whoami(self, request: Request) -> Json:
         return _describe_user(self._connections.authenticator.without_credentials(request.session.principal.name))

@@ -18,7 +18,11 @@ BINDING_KEYS = ("source", "vhost", "destination", "destination_type", "routing_k
 
 
 class Definitions:
-    """Built-in exchanges, exclusive queues, and implicit or suspended bindings are left out."""
+    """Serves the routes that export queues, exchanges and other objects in RabbitMQ's definitions format.
+
+    The export omits built-in exchanges, exclusive queues and the default exchange's bindings. It also omits bindings
+    that are suspended because their creators have lost access.
+    """
 
     def __init__(self, overview: Overview, queues: QueueReports, clients: ClientReports) -> None:
         self._overview = overview
@@ -52,21 +56,21 @@ class Definitions:
 
     async def _parameters(self, request: Request) -> list[Json]:
         limits = await self._overview.limits(request)
-        parameters = [each | {"component": "vhost-limits", "name": "limits"} for each in limits]
+        parameters = [limit | {"component": "vhost-limits", "name": "limits"} for limit in limits]
         for policy in await list_policies(request, operator=True):
             identity = {"vhost": policy.pop("vhost"), "name": policy.pop("name")}
             parameters.append(identity | {"component": "operator_policy", "value": policy})
         return parameters
 
     async def _objects(self, request: Request) -> dict[str, list[Json]]:
-        queues = [each for each in await self._queues.queues(request) if not each["exclusive"]]
-        exported = {(each["vhost"], each["name"]) for each in queues}
-        exchanges = [each for each in await list_exchanges(request) if each["name"] not in BUILT_IN_EXCHANGES]
+        queues = [queue for queue in await self._queues.queues(request) if not queue["exclusive"]]
+        exported = {(queue["vhost"], queue["name"]) for queue in queues}
+        exchanges = [item for item in await list_exchanges(request) if item["name"] not in BUILT_IN_EXCHANGES]
         bindings = [
-            each
-            for each in await list_bindings(request)
-            if each["source"] and "suspended" not in each
-            if each["destination_type"] == "exchange" or (each["vhost"], each["destination"]) in exported
+            binding
+            for binding in await list_bindings(request)
+            if binding["source"] and "suspended" not in binding
+            if binding["destination_type"] == "exchange" or (binding["vhost"], binding["destination"]) in exported
         ]
         return {
             "parameters": await self._parameters(request),

@@ -17,36 +17,42 @@ BETWEEN = "bindings/{host}/e/{source}/{kind}/{name}"
 
 
 async def list_exchanges(request: Request) -> list[Json]:
-    """Describe the exchanges that a request covers."""
+    """Describe the exchanges that the request's user may see, in the requested virtual hosts."""
     exchanges = request.session.broker.topology.exchanges
     return [_describe_exchange(request, exchanges[name]) for name in sorted(filter(request.shows, exchanges))]
 
 
 async def list_bindings(request: Request) -> list[Json]:
-    """Describe the bindings that a request covers, with those of the default exchange."""
+    """Describe the bindings in a request's virtual hosts, including the implicit ones of the default exchange."""
     broker = request.session.broker
     return _describe_all(request, [*map(_implicit, broker.queue_names()), *broker.topology.bindings])
 
 
 def is_to_exchange(request: Request) -> bool:
-    """Return whether the destination in a `BETWEEN` path is an exchange."""
+    """Return whether a request's URL path refers to a binding to an exchange, rather than to a queue."""
     if request.path["kind"] not in ("q", "e"):
         raise NotFoundError("the destination of a binding is q/QUEUE or e/EXCHANGE")
     return request.path["kind"] == "e"
 
 
 def named_binding(request: Request) -> Binding:
-    """Return the binding whose `properties_key` ends a `BETWEEN` path. Raises `NotFoundError`."""
+    """Return the binding that a request's URL path identifies by its source, destination and key.
+
+    The key is RabbitMQ's `properties_key`. Raises `NotFoundError`.
+    """
     found = _between(request) if request.shows(request.name()) else []
     # Scripts often give the routing key as it is.
-    by_key = {each.key: each for each in found if not each.arguments} | {properties_key(each): each for each in found}
+    by_key = {item.key: item for item in found if not item.arguments} | {properties_key(item): item for item in found}
     if request.path["key"] not in by_key:
         raise NotFoundError(f"no such binding has the properties_key {request.path['key']!r}: list the bindings")
     return by_key[request.path["key"]]
 
 
 def properties_key(binding: Binding) -> str:
-    """Return the name that tells the bindings between the same two objects apart."""
+    """Return the `properties_key` that identifies a binding in RabbitMQ's management API.
+
+    It is made from the routing key and the arguments, and tells apart bindings between the same two objects.
+    """
     key = quote(binding.key, safe="").replace("~", "%7E")
     return f"{key}~{sha256(binding.arguments.encode()).hexdigest()[:12]}" if binding.arguments else key or "~"
 
@@ -62,7 +68,7 @@ async def _of_queue(request: Request) -> list[Json]:
 
 async def _from_exchange(request: Request) -> list[Json]:
     source = split(_visible_exchange(request).name)[1]
-    return [each for each in await list_bindings(request) if each["source"] == source]
+    return [binding for binding in await list_bindings(request) if binding["source"] == source]
 
 
 async def _to_exchange(request: Request) -> list[Json]:
@@ -80,7 +86,7 @@ async def _binding(request: Request) -> Json:
 
 def _between(request: Request) -> list[Binding]:
     found = request.session.broker.topology.bindings_to(request.name(), exchange=is_to_exchange(request))
-    return [each for each in found if each.source == request.name("source")]
+    return [binding for binding in found if binding.source == request.name("source")]
 
 
 def _visible_exchange(request: Request) -> ExchangeSpec:
@@ -107,23 +113,23 @@ def _describe_exchange(request: Request, spec: ExchangeSpec) -> Json:
         "auto_delete": exchange.auto_delete,
         "internal": exchange.internal,
         "arguments": arguments.parse(exchange.arguments),
-        **{"operator_policy" if each.spec.operator else "policy": each.name for each in policies},
+        **{"operator_policy" if policy.spec.operator else "policy": policy.name for policy in policies},
     }
 
 
 def _describe_all(request: Request, bindings: Iterable[Binding]) -> list[Json]:
     return [
         {
-            "source": split(each.source)[1],
-            "vhost": split(each.source)[0],
-            "destination": split(each.destination)[1],
-            "destination_type": "exchange" if each.to_exchange else "queue",
-            "routing_key": each.key,
-            "arguments": json.loads(each.arguments) if each.arguments else {},
-            "properties_key": properties_key(each),
-            **({"suspended": True} if request.session.broker.topology.is_suspended(each) else {}),
+            "source": split(binding.source)[1],
+            "vhost": split(binding.source)[0],
+            "destination": split(binding.destination)[1],
+            "destination_type": "exchange" if binding.to_exchange else "queue",
+            "routing_key": binding.key,
+            "arguments": json.loads(binding.arguments) if binding.arguments else {},
+            "properties_key": properties_key(binding),
+            **({"suspended": True} if request.session.broker.topology.is_suspended(binding) else {}),
         }
-        for each in sorted(each for each in bindings if request.shows(each.destination))
+        for binding in sorted(binding for binding in bindings if request.shows(binding.destination))
     ]
 
 

@@ -21,11 +21,11 @@ ALIASES = {
     "mqtts": "mqtt/ssl",
     "web-mqtt": "http/web-mqtt",
 }
-"""Other names of protocols that a check may use."""
+"""Alternative protocol names that a health check request may use, mapped to the standard names."""
 
 
 class HealthChecks:
-    """Each check reads the Store's state, and changes nothing."""
+    """Serves the health check routes. Each check reads the Store's state, and changes nothing."""
 
     def __init__(self, broker: Broker, connections: Connections, node: Node) -> None:
         self._broker = broker
@@ -57,7 +57,7 @@ class HealthChecks:
         check_node(request)
         if not (reason := self._broker.blocked):
             return _result("")
-        alarms = [{"node": NODE, "resource": each.kind.lower()} for each in self._broker.snapshot().alarms]
+        alarms = [{"node": NODE, "resource": alarm.kind.lower()} for alarm in self._broker.snapshot().alarms]
         return _result(reason, alarms=alarms)
 
     async def _aliveness(self, request: Request) -> Json | Reply:
@@ -83,15 +83,15 @@ class HealthChecks:
 
     async def _port(self, request: Request) -> Json | Reply:
         port = _number(request, "port")
-        ports = [each.address.port for each in self._node.listeners()]
+        ports = [listener.address.port for listener in self._node.listeners()]
         if port in ports:
             return {"status": "ok", "port": port}
         return _result("no listener has this port", missing=port, ports=ports)
 
     async def _protocols(self, request: Request) -> Json | Reply:
-        protocols = [each["protocol"] for each in describe_listeners(self._node)]
-        wanted = (each.strip().lower() for each in request.path["protocols"].split(","))
-        if missing := [each for each in wanted if ALIASES.get(each, each) not in protocols]:
+        protocols = [listener["protocol"] for listener in describe_listeners(self._node)]
+        wanted = (name.strip().lower() for name in request.path["protocols"].split(","))
+        if missing := [name for name in wanted if ALIASES.get(name, name) not in protocols]:
             return _result("no listener has this protocol", missing=missing, protocols=protocols)
         return {"status": "ok", "protocols": protocols}
 
@@ -100,15 +100,15 @@ class HealthChecks:
             raise invalid_field("unit", f"is {unit!r:.80}: use {', '.join(UNIT_DAYS)}")
         limit = time.time() + _number(request, "within") * UNIT_DAYS[unit] * DAY_SECONDS
         expiring = [
-            {"node": NODE, "port": each.address.port, "expires_on": each.expires.isoformat()}
-            for each in self._node.listeners()
-            if each.expires and each.expires.timestamp() <= limit
+            {"node": NODE, "port": listener.address.port, "expires_on": listener.expires.isoformat()}
+            for listener in self._node.listeners()
+            if listener.expires and listener.expires.timestamp() <= limit
         ]
         return _result("certificates expire within this time" if expiring else "", expired=expiring)
 
 
 def _result(problem: str, **details: object) -> Json | Reply:
-    """Return the response for a check. Only a failure has details."""
+    """Return a health check's response: "ok", or status 503 with `problem` and the details."""
     if not problem:
         return {"status": "ok"}
     return Reply(HTTPStatus.SERVICE_UNAVAILABLE, {"status": "failed", "reason": problem, **details})

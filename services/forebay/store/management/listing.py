@@ -14,8 +14,8 @@ _ABSENT = object()
 
 
 def shaped(value: Any, query: Mapping[str, str]) -> object:
-    """Return an object or a list of objects as a query asks for it. Raises `InvalidArgumentError`."""
-    columns = [each.split(".") for each in query["columns"].split(",")] if "columns" in query else []
+    """Sort, filter and page a result, and select its columns, as a query asks. Raises `InvalidArgumentError`."""
+    columns = [name.split(".") for name in query["columns"].split(",")] if "columns" in query else []
     if len(columns) > MAX_COLUMNS:
         raise invalid_field("columns", f"has {len(columns)} names: use at most {MAX_COLUMNS}")
     if not isinstance(value, list):

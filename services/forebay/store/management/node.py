@@ -22,19 +22,19 @@ PROTOCOLS = {
     "wss": "https/web-mqtt",
     "relay": "clustering",
 }
-"""RabbitMQ's names of the listeners, where they differ."""
+"""Maps the Store's listener names to RabbitMQ's protocol names, where the two differ."""
 
 
 class Node(NamedTuple):
-    """What only the service knows about its process."""
+    """Callbacks that give the management API information about the Store's process, such as its listeners."""
 
     listeners: Callable[[], Sequence[OpenListener]]
     is_last_replica: Callable[[], bool]
-    """Whether the Store has mirrors, but too few are in sync to go on without this pod."""
+    """Function that returns whether the Store has mirrors, but would have too few in sync without this pod."""
 
 
 class NodeReports:
-    """Leaves out the statistics of the Erlang runtime."""
+    """Serves the routes that describe the node. It omits RabbitMQ's statistics of the Erlang runtime."""
 
     def __init__(self, broker: Broker) -> None:
         self._broker = broker
@@ -76,25 +76,28 @@ class NodeReports:
 
 
 def check_node(request: Request) -> None:
-    """Raise `NotFoundError` if a path names another node."""
+    """Raise `NotFoundError` if the request's URL path has a node name other than the Store's only node."""
     if request.path.get("name", NODE) != NODE:
         raise NotFoundError(f"only the primary is a node: ask for {NODE}")
 
 
 def describe_listeners(node: Node) -> list[Json]:
-    """Describe the open listeners, other than those for gRPC and health."""
+    """Describe the Store's open network listeners in RabbitMQ's format, except for gRPC and health checks."""
     return [
-        {"node": NODE, "protocol": _protocol(each), "ip_address": each.address.host, "port": each.address.port}
-        for each in node.listeners()
+        {"node": NODE, "protocol": _protocol(item), "ip_address": item.address.host, "port": item.address.port}
+        for item in node.listeners()
     ]
 
 
 def describe_contexts(node: Node) -> list[Json]:
-    """Describe the listener of this API as a web application. RabbitMQ states its port as a string."""
+    """Describe the management API's listener as an entry of RabbitMQ's `contexts`, its list of web applications.
+
+    The port is a string, as it is in RabbitMQ.
+    """
     return [
-        {"node": NODE, "description": "Forebay Management", "path": "/", "port": str(each.address.port)}
-        for each in node.listeners()
-        if each.name == "management"
+        {"node": NODE, "description": "Forebay Management", "path": "/", "port": str(listener.address.port)}
+        for listener in node.listeners()
+        if listener.name == "management"
     ]
 
 

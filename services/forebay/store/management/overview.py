@@ -19,13 +19,13 @@ FEATURES = {
     "implicit_default_bindings": "Every queue is bound to the default exchange",
     "user_limits": "Limits on the connections and channels of a user",
 }
-"""Those of RabbitMQ's feature flags whose feature a Store has."""
+"""The RabbitMQ feature flags that a Store supports, with their descriptions."""
 ABSENT = "federation-links", "deprecated-features/used"
-"""Listings that monitors request, of things that a Store never has."""
+"""Paths that monitors request and that always return an empty list, because a Store has no such objects."""
 
 
 class Overview:
-    """Totals cover what the user may see."""
+    """Serves the routes that describe the whole Store. Totals cover what the user may see."""
 
     def __init__(self, store: str, broker: Broker, node: Node, queues: QueueReports, clients: ClientReports) -> None:
         self._store = store
@@ -48,7 +48,7 @@ class Overview:
         ]
 
     async def limits(self, request: Request) -> list[Json]:
-        """Describe those limits of virtual hosts that RabbitMQ has too."""
+        """List each virtual host's configured limits, omitting those that RabbitMQ does not have."""
         stated = {host: self._broker.quotas.tenants.limits.get(host) for host in covered_hosts(request)}
         return [
             {"vhost": host, "value": value} for host, limits in stated.items() if limits and (value := _limits(limits))
@@ -67,13 +67,13 @@ class Overview:
             "listeners": describe_listeners(self._node),
             "contexts": describe_contexts(self._node),
             "queue_totals": _totals(queues),
-            "message_stats": total_stats([each["message_stats"] for each in queues]),
+            "message_stats": total_stats([queue["message_stats"] for queue in queues]),
             "object_totals": {
                 "queues": len(queues),
                 "exchanges": sum(map(request.counts, self._broker.topology.exchanges)),
-                "consumers": sum(each["consumers"] for each in queues),
+                "consumers": sum(queue["consumers"] for queue in queues),
                 "connections": len(connections),
-                "channels": sum(each["channels"] for each in connections),
+                "channels": sum(conn["channels"] for conn in connections),
             },
         }
 
@@ -102,7 +102,7 @@ async def _nothing(request: Request) -> list[Json]:
 
 
 def covered_hosts(request: Request) -> list[str]:
-    """Return the virtual hosts that a request covers."""
+    """Return the sorted names of the requested virtual hosts that the request's user may access or monitor."""
     return sorted(filter(request.covers, request.session.broker.hosts))
 
 
@@ -113,7 +113,9 @@ def describe_host(request: Request, host: str) -> Json:
 
 
 def _totals(queues: Sequence[Json]) -> Json:
-    return {key: sum(each[key] for each in queues) for key in ("messages", "messages_ready", "messages_unacknowledged")}
+    return {
+        key: sum(queue[key] for queue in queues) for key in ("messages", "messages_ready", "messages_unacknowledged")
+    }
 
 
 def _limits(limits: VirtualHostLimits) -> Json:

@@ -9,29 +9,32 @@ from forebay.store.management.routes import Json, Request, Route
 
 
 async def list_policies(request: Request, *, operator: bool) -> list[Json]:
-    """Describe the policies of one kind in the virtual hosts that a request covers."""
+    """Describe the policies in the requested virtual hosts, in RabbitMQ's format.
+
+    If `operator` is true, describe the operator policies instead of the ordinary ones.
+    """
     return [
         {
-            "vhost": each.spec.virtual_host,
-            "name": each.name,
+            "vhost": policy.spec.virtual_host,
+            "name": policy.name,
             # RabbitMQ has no exclusions, but its patterns can look ahead.
-            "pattern": f"^(?!.*(?:{each.spec.exclude})).*(?:{each.spec.pattern})"
-            if each.spec.exclude
-            else each.spec.pattern,
-            "apply-to": to_snake(each.spec.apply_to.value),
-            "definition": each.definition,
-            "priority": each.spec.priority,
+            "pattern": f"^(?!.*(?:{policy.spec.exclude})).*(?:{policy.spec.pattern})"
+            if policy.spec.exclude
+            else policy.spec.pattern,
+            "apply-to": to_snake(policy.spec.apply_to.value),
+            "definition": policy.definition,
+            "priority": policy.spec.priority,
         }
-        for each in request.session.broker.policies.policies
-        if each.spec.operator == operator and request.covers(each.spec.virtual_host)
-        if request.session.principal.may_list(each.spec.virtual_host)
+        for policy in request.session.broker.policies.policies
+        if policy.spec.operator == operator and request.covers(policy.spec.virtual_host)
+        if request.session.principal.may_list(policy.spec.virtual_host)
     ]
 
 
 async def _policy(request: Request, *, operator: bool) -> Json:
-    for each in await list_policies(request, operator=operator):
-        if each["name"] == request.path["name"]:
-            return each
+    for policy in await list_policies(request, operator=operator):
+        if policy["name"] == request.path["name"]:
+            return policy
     raise NotFoundError(f"the policy {request.path['name']!r} does not exist")
 
 

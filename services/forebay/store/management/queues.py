@@ -34,7 +34,7 @@ class QueueReports:
         self._channels = channels
         self._rates = Rates()
         self._listing = asyncio.Lock()
-        """One long listing at a time bounds their memory."""
+        """Lock that allows one listing of queues at a time, which bounds their memory."""
 
     def routes(self) -> list[Route]:
         """Return the routes."""
@@ -48,11 +48,14 @@ class QueueReports:
         ]
 
     async def queues(self, request: Request) -> list[Json]:
-        """Describe the queues that a request covers."""
+        """Describe the queues that the request's user may see, in the requested virtual hosts."""
         return await self._each(request.shows, self._describe)
 
     async def counted(self, request: Request) -> list[Json]:
-        """Describe those that its totals cover."""
+        """Describe the queues that are included in the totals that a request reports.
+
+        These are the queues that the user may see, and all queues in the virtual hosts that it may monitor.
+        """
         return await self._each(request.counts, self._describe)
 
     async def _queue(self, request: Request) -> Json:
@@ -61,16 +64,19 @@ class QueueReports:
         return self._describe(queue) | {"consumer_details": _consumers(request, channels, queue)}
 
     async def _internal_queues(self, request: Request) -> list[Json]:
-        """Count the messages that wait outside the queues of clients. The delayed ones belong to all virtual hosts."""
+        """Return the name and message count of the Store's queues for undeliverable and delayed messages.
+
+        The delayed queue serves all virtual hosts, so only an administrator of the whole Store sees it.
+        """
         principal = request.session.principal
-        queues = [each for each in self._broker.list_queues(principal).entries if each.spec.sets_aside]
+        queues = [queue for queue in self._broker.list_queues(principal).entries if queue.spec.sets_aside]
         if principal.administers_store and self._broker.delayed.process:
             queues.append(self._broker.delayed.process)
-        return [{"name": each.spec.name, "messages": each.total_messages} for each in queues]
+        return [{"name": queue.spec.name, "messages": queue.total_messages} for queue in queues]
 
     async def _consumers(self, request: Request) -> list[Json]:
         describe = partial(_consumers, request, await self._channels.of_consumers(request))
-        return [one for each in await self._each(request.shows, describe) for one in each]
+        return [one for group in await self._each(request.shows, describe) for one in group]
 
     async def _each(self, includes: Callable[[str], bool], describe: Callable[[Queue], T]) -> list[T]:
         found = []
@@ -126,7 +132,7 @@ def visible_queue(request: Request) -> Queue:
 
 
 def _equivalent_arguments(spec: QueueSpec) -> Json:
-    """Return the arguments with which a client would declare a StoreQueue."""
+    """Convert a StoreQueue's settings to the equivalent AMQP queue arguments, such as `x-max-length`."""
     return {
         name: setting.value.to_argument(spec.stated[setting.attribute])
         for name, setting in BY_ARGUMENT.items()
@@ -142,18 +148,18 @@ def _consumers(request: Request, channels: dict[ConsumerKey, list[Json]], queue:
     active = "single_active" if queue.spec.single_active_consumer else "up"
     return [
         {
-            "consumer_tag": each.name,
+            "consumer_tag": consumer.name,
             "queue": {"name": name, "vhost": host},
             "channel_details": found.pop()
-            if (found := channels.get((each.peer, queue.spec.name, each.name)))
-            else without_channel(each.peer),
-            "ack_required": not each.no_ack,
+            if (found := channels.get((consumer.peer, queue.spec.name, consumer.name)))
+            else without_channel(consumer.peer),
+            "ack_required": not consumer.no_ack,
             "consumer_timeout": queue.spec.ack_timeout_ms,
-            "prefetch_count": 0 if each.prefetch == UNLIMITED else each.prefetch,
-            "exclusive": each.exclusive,
-            "active": each.active,
-            "activity_status": active if each.active else "waiting",
-            "arguments": {"x-priority": each.priority} if each.priority else {},
+            "prefetch_count": 0 if consumer.prefetch == UNLIMITED else consumer.prefetch,
+            "exclusive": consumer.exclusive,
+            "active": consumer.active,
+            "activity_status": active if consumer.active else "waiting",
+            "arguments": {"x-priority": consumer.priority} if consumer.priority else {},
         }
-        for each in queue.describe().consumers
+        for consumer in queue.describe().consumers
     ]

@@ -1,4 +1,8 @@
-"""Message rates, as averages between requests, so that unwatched queues cost nothing."""
+"""Computes the queues' message rates for the management API.
+
+A rate is the average since an earlier API request. No background sampling is needed, so queues that nobody asks about
+cost nothing.
+"""
 
 import time
 from collections import OrderedDict
@@ -18,11 +22,14 @@ COUNTERS: dict[str, Callable[[pb.QueueCounters], int]] = {
     "ack": lambda counters: counters.acked - counters.auto_acked,
     "redeliver": lambda counters: counters.redelivered,
 }
-"""By RabbitMQ's names. Its `deliver`, `get` and `ack` leave out what needs no acknowledgement."""
+"""Functions that read a queue's counters, by RabbitMQ's names.
+
+As in RabbitMQ, `deliver`, `get` and `ack` leave out the messages that need no acknowledgement.
+"""
 
 
 class Rates:
-    """The last sample of each queue."""
+    """Computes each queue's message rates by comparing its counters with an earlier sample of them."""
 
     def __init__(self, now: Callable[[], float] = time.monotonic) -> None:
         self._now = now
@@ -44,8 +51,8 @@ class Rates:
 
 def total_stats(stats: Sequence[Json]) -> Json:
     """Add up several results of `message_stats`."""
-    counts = (sum(each[key] for each in stats) for key in COUNTERS)
-    return _stats(counts, (sum(each[f"{key}_details"]["rate"] for each in stats) for key in COUNTERS))
+    counts = (sum(item[key] for item in stats) for key in COUNTERS)
+    return _stats(counts, (sum(item[f"{key}_details"]["rate"] for item in stats) for key in COUNTERS))
 
 
 def _stats(counts: Iterable[int], rates: Iterable[float]) -> Json:

@@ -10,12 +10,12 @@ from forebay.store.broker.session import Session
 from forebay.util.qualified_names import qualify, split
 
 DEFAULT_EXCHANGE = "amq.default"
-"""Stands for the empty name in a path."""
+"""The name that stands for the default exchange, whose own name is empty, in a URL path."""
 Json = dict[str, Any]
 
 
 class Request(NamedTuple):
-    """The request of a user who has logged in."""
+    """An HTTP request to the management API, together with the session of its authenticated user."""
 
     session: Session
     path: Mapping[str, str]
@@ -30,22 +30,28 @@ class Request(NamedTuple):
         return qualify(self.path["host"], "" if name == DEFAULT_EXCHANGE else name)
 
     def covers(self, host: str) -> bool:
-        """Return whether a listing includes a virtual host."""
+        """Return whether the request includes the virtual host `host`, and the user may access or monitor that host.
+
+        A request whose path names no virtual host includes all of them.
+        """
         principal = self.session.principal
         return self.path.get("host", host) == host and (principal.may_enter(host) or principal.may_monitor(host))
 
     def shows(self, name: str) -> bool:
-        """Return whether a listing includes a queue or exchange."""
+        """Return whether a queue or exchange is within the request's scope, and its user may see it."""
         return self.covers(split(name)[0]) and self.session.principal.may_see(name)
 
     def counts(self, name: str) -> bool:
-        """Return whether totals include a queue or exchange."""
+        """Return whether a queue or exchange is included in the totals that are reported for this request.
+
+        It is if the user may see it, or may monitor its virtual host. The request must also ask about that host.
+        """
         host = split(name)[0]
         return self.shows(name) or (self.covers(host) and self.session.principal.may_monitor(host))
 
 
 class Reply(NamedTuple):
-    """A response with another status than 200."""
+    """A management API response with an HTTP status other than 200."""
 
     status: HTTPStatus
     value: object = None
@@ -53,19 +59,26 @@ class Reply(NamedTuple):
 
 
 class Route(NamedTuple):
-    """An operation. `{host}` in its path is a virtual host that the user must be able to enter or monitor."""
+    """One endpoint of the management API: its HTTP method, path, handler and required user tag.
+
+    The path may contain `{host}`, which stands for a virtual host. The user must then have permission to access or
+    monitor that host.
+    """
 
     method: str
     path: str
-    """Below `/api/`."""
+    """The route's path, relative to `/api/`."""
     answer: Callable[[Request], Awaitable[object]]
-    """Returns a `Reply` or the JSON value of the response, or raises `ServiceError`."""
+    """The handler, which returns a `Reply` or the JSON value of the response, or raises `ServiceError`."""
     tag: UserTag = UserTag.MANAGEMENT
-    """The one that RabbitMQ requires."""
+    """The user tag that RabbitMQ requires for this route."""
 
 
 def flag(values: Mapping[str, object], name: str, *, default: bool = False) -> bool:
-    """Return a Boolean of a body or query. rabbitmqadmin sends them as strings."""
+    """Return the Boolean field `name` of a request's body or query, or `default` if it is absent.
+
+    The text "true" or "false" is accepted too, because rabbitmqadmin sends strings.
+    """
     value = values.get(name)
     if value is None:
         return default

@@ -1,4 +1,7 @@
-"""Serves routes with aiohttp on the connections of a listener: logins, limits and JSON errors."""
+"""The aiohttp server of the management API.
+
+It authenticates requests, enforces limits, calls the route handlers and reports errors as JSON.
+"""
 
 import asyncio
 import json
@@ -49,7 +52,7 @@ STATUSES: dict[type[Exception], HTTPStatus] = {
 
 
 class ManagementServer:
-    """The application that all management connections share."""
+    """The aiohttp application that serves the management API on all its connections."""
 
     def __init__(self, broker: Broker, routes: Sequence[Route]) -> None:
         application = web.Application(middlewares=[_report_errors])
@@ -63,21 +66,24 @@ class ManagementServer:
         self._runner = HttpRunner(application, "management", shutdown_timeout=CLOSE_SECONDS)
 
     async def open(self) -> None:
-        """Prepare for connections."""
+        """Set up the aiohttp application, so that it can serve management API connections."""
         await self._runner.setup()
 
     def connection(self, client: Client) -> "ManagementConnection":
-        """Return the protocol of a new connection."""
+        """Create the protocol handler for a new HTTP connection."""
         return ManagementConnection(cast("web.Server", self._runner.server), client)
 
     async def close(self) -> None:
-        """End the remaining requests."""
+        """Shut down the HTTP server, and end the requests that are still in progress."""
         if self._runner.server:
             await self._runner.cleanup()
 
 
 class ManagementConnection(web.RequestHandler, ClientProtocol):
-    """Answers one request and closes, so the listener's handshake limits apply to every request."""
+    """An HTTP connection to the management API, which answers one request and then closes.
+
+    Every request is thus a new connection, and is subject to the listener's limits on handshakes.
+    """
 
     def __init__(self, server: web.Server, client: Client) -> None:
         super().__init__(
@@ -92,15 +98,18 @@ class ManagementConnection(web.RequestHandler, ClientProtocol):
         self.client = client
         self._received_bytes = 0
         self._output: asyncio.Transport
-        """aiohttp forgets its transport while the client may still be reading."""
+        """The connection's transport.
+
+        It is kept here because aiohttp forgets it while the client may still be reading.
+        """
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """See `asyncio.Protocol`."""
+        """Handle a new connection."""
         self._output = cast("asyncio.Transport", transport)
         super().connection_made(transport)
 
     def data_received(self, data: bytes) -> None:
-        """Parse the request, unless it is too large."""
+        """Pass received bytes to the HTTP parser, or end the connection if the request is too large."""
         self._received_bytes += len(data)
         if self._received_bytes <= MAX_REQUEST_BYTES:
             super().data_received(data)
@@ -110,11 +119,11 @@ class ManagementConnection(web.RequestHandler, ClientProtocol):
             self.end(error)
 
     def eof_received(self) -> bool:  # type: ignore[override]
-        """Stay open for the response to a request."""
+        """Return whether to keep the connection open after the client has half-closed it, to send the response."""
         return self._received_bytes > 0 and self._output.can_write_eof()  # TLS has no half-close.
 
     def connection_lost(self, exc: BaseException | None) -> None:
-        """See `asyncio.Protocol`."""
+        """Handle the end of the connection."""
         super().connection_lost(exc)
         self.client.closed()
 
@@ -131,7 +140,10 @@ class ManagementConnection(web.RequestHandler, ClientProtocol):
         """Do nothing: HTTP has no heartbeats."""
 
     def end(self, error: errors.ServiceError) -> None:
-        """See `ClientProtocol`. aiohttp can answer only a complete request, so this writes the response itself."""
+        """Send `error` as an HTTP response, and close the connection.
+
+        The response is written directly, because aiohttp can answer only a complete request. See `ClientProtocol`.
+        """
         if not self._output.is_closing():
             status, value = _describe(error)
             head = f"HTTP/1.0 {status.value} {status.phrase}\r\nContent-Type: application/json\r\n\r\n"
@@ -139,12 +151,15 @@ class ManagementConnection(web.RequestHandler, ClientProtocol):
         self.force_close()
 
     def describe(self, status: pb.ConnectionStatus) -> None:
-        """See `ClientProtocol`."""
+        """Set the protocol in this connection's status to HTTP.
+
+        The caller fills in the general fields, such as `peer` and `user`.
+        """
         status.protocol = "HTTP"
 
     @property
     def buffered_bytes(self) -> int:
-        """See `ClientProtocol`."""
+        """The memory that closing the connection would free."""
         return self._received_bytes + self._output.get_write_buffer_size()
 
 
@@ -159,12 +174,15 @@ def parse_credentials(authorization: str) -> tuple[str, bytes]:
 
 
 async def _start_page(request: web.Request) -> web.Response:
-    """Tell those who expect RabbitMQ's web interface where the console is. Its URL has a token, and so is not shown."""
+    """Tell users who expect RabbitMQ's web interface how to find Forebay's console.
+
+    The console's URL contains an access token, and so is not shown.
+    """
     return web.Response(text=START_PAGE, content_type="text/html")
 
 
 def _host_to_enter(broker: Broker, principal: Principal, request: web.Request) -> str:
-    """Return the virtual host to which a request needs access; empty for none."""
+    """Return the virtual host that the user must be allowed to access for this request, or "" if there is none."""
     host = request.match_info.get("host")
     if host is None:
         return principal.default_host if principal.may_enter(principal.default_host) else ""
@@ -209,7 +227,7 @@ def parse_body(content: bytes) -> Json:
 
 
 def _as_in_rabbitmq(error: errors.ServiceError) -> errors.ServiceError:
-    """Give a refused operation one of the statuses that RabbitMQ's tools can explain."""
+    """Convert an error to one with an HTTP status that RabbitMQ's management tools understand."""
     if error.reason == "ACCESS_DENIED":
         return errors.UnauthenticatedError(error.message)
     if isinstance(error, errors.PermissionDeniedError | errors.FailedPreconditionError | errors.ResourceExhaustedError):
@@ -236,7 +254,7 @@ async def _report_errors(request: web.Request, handler: Handler) -> web.StreamRe
 
 
 async def _close_after(request: web.Request, response: web.StreamResponse) -> None:
-    """Close also after the responses that aiohttp itself creates."""
+    """Close the connection after every response, including those that aiohttp itself creates."""
     response.force_close()
 
 

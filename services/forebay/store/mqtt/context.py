@@ -1,4 +1,4 @@
-"""What all parts of the MQTT state share: the table, the settings, the memory quota and the drop counts."""
+"""What all MQTT components share: the table of session records, the settings, the memory quota and the drop counts."""
 
 from collections import Counter
 from collections.abc import Callable
@@ -30,11 +30,18 @@ _REMEDIES: dict[Drop, str] = {
     "too-large": "they exceed its Maximum Packet Size",
     "not-authorized": "its StoreUser does not allow their topic",
 }
-"""The drops that are logged as well as counted."""
+"""The explanation and remedy to log when messages are dropped, by the reason for the drop.
+
+Drops for reasons that are not listed here are only counted.
+"""
 
 
 class Context:
-    """`report` receives the reason, the problem and the client ID of a notable drop."""
+    """The state that all MQTT components share: settings, stored sessions, quotas and drop counters.
+
+    The `report` callback is called when dropped messages need an operator's attention. It receives a reason code, a
+    description of the problem, and the client ID.
+    """
 
     def __init__(
         self,
@@ -52,9 +59,12 @@ class Context:
         self.settings = MqttSettings()
         self.drops: Counter[Drop] = Counter()
         self.limit_drops: Counter[str] = Counter()
-        """By virtual host, those that sessions have dropped for lack of room."""
+        """The number of messages dropped from MQTT sessions because a backlog limit was reached, by virtual host."""
         self.stopping = False
-        """Set when connections end because the Store stops, so that their clients are expected back."""
+        """Whether the Store is shutting down.
+
+        Clients that are disconnected during a shutdown are expected to reconnect afterwards.
+        """
         self._route = route
         self._unrouted = NoticeLog(
             "MQTT messages are dropped because no subscriber or queue takes them", clock.monotonic
@@ -66,7 +76,7 @@ class Context:
         return self.settings.backlog_overflow == BacklogOverflow.TRIM_OFFLINE
 
     def shares(self) -> MemoryShares:
-        """Return the present division of the memory limit."""
+        """Return how the Store's memory limit is currently divided among its uses."""
         return self._memory.shares()
 
     @property
@@ -76,22 +86,28 @@ class Context:
 
     @property
     def grace_seconds(self) -> float:
-        """Time that clients have to return after a start."""
+        """Seconds that MQTT clients are given to reconnect after the Store has started."""
         return self.settings.reconnect_grace_period.total_seconds()
 
     def targets(self, message: pb.Message, retain: bool) -> tuple[str, ...]:
-        """Return the queues that take an MQTT message."""
+        """Return the names of the queues to which a published MQTT message is routed.
+
+        With `retain`, they include the MQTT message log, which stores retained messages.
+        """
         targets = self._route(message)
         return with_log(targets) if retain else targets
 
     def route(self, message: pb.Message, retain: bool) -> tuple[str, ...]:
-        """Like `targets`, and count a message that has none."""
+        """Return the names of the queues that an MQTT message is routed to.
+
+        If there are none, count the message as unrouted.
+        """
         if not (targets := self.targets(message, retain)):
             self.count_unrouted(message)
         return targets
 
     def count_unrouted(self, message: pb.Message) -> None:
-        """Count a message that neither a subscriber nor a queue takes."""
+        """Count a published message that matches no MQTT subscription and no queue binding."""
         self.drops["unrouted"] += 1
         if self._unrouted.is_due(message.exchange):
             remedy = "to keep them, bind a queue to their routing key"
@@ -99,7 +115,10 @@ class Context:
             self._unrouted.warn(message.exchange, virtual_host=host, routing_key=message.address, remedy=remedy)
 
     def count_drops(self, client: ClientKey, cause: Drop, count: int = 1) -> None:
-        """Count messages that a client has sent or should have received."""
+        """Count `count` dropped messages that were either published by a client or meant for it.
+
+        For some causes, also report the problem and its remedy.
+        """
         self.drops[cause] += count
         if count and cause in _REMEDIES:
             if is_limit := cause.endswith("limit"):
@@ -111,20 +130,23 @@ class Context:
             self.report("BACKLOG_FULL" if is_limit else "MESSAGES_DROPPED", problem, client.client_id)
 
     def count_group_overflow(self, queue: str, count: int) -> None:
-        """See `GroupOwner`."""
+        """Count and report the messages that were dropped because a shared subscription's queue is full."""
         self.drops["session-limit"] += count
         problem = f"messages of the shared subscription {split(queue)[1]!r} were dropped, because its backlog is full"
         self.report("BACKLOG_FULL", f"{problem}: raise spec.mqtt.maxSessionMessages or maxSessionBytes", queue)
 
     def count_group_offline(self) -> None:
-        """See `GroupOwner`."""
+        """Count a message that was dropped because no subscriber of its shared subscription is connected."""
         self.drops["offline"] += 1
 
     def check_memory(self, client: ClientKey, size: int, sessions: int = 0) -> None:
-        """Raise `MqttError` unless a client's state may grow by this many bytes and sessions."""
+        """Raise `MqttError` unless the client's quota has room for `size` more bytes and `sessions` sessions."""
         if problem := self.quotas.sessions.check(client.owner, sessions, size):
             raise MqttError(Reason.QUOTA_EXCEEDED, problem, "TOO_MANY_SESSIONS")
 
     def charge(self, client: ClientKey, size: int, sessions: int = 0) -> None:
-        """Count the memory of a client's state. A negative size returns it."""
+        """Add `size` bytes of memory and `sessions` sessions to the quota usage of a client's login.
+
+        Pass negative numbers to give the quota back.
+        """
         self.quotas.sessions.charge(client.owner, sessions, size)

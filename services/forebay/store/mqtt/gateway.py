@@ -1,4 +1,7 @@
-"""Checks the retained and forwarded messages of gRPC and AMQP publishers."""
+"""Validates messages from gRPC and AMQP publishers that use MQTT features.
+
+These are retained messages, and forwarded messages that carry the details of their original MQTT sender.
+"""
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.store.broker.arguments import invalid
@@ -13,22 +16,25 @@ from forebay.util.topics import swap_separators
 
 
 class Gateway:
-    """An `MqttGateway`."""
+    """Gives gRPC and AMQP publishers access to the MQTT server. It implements `MqttGateway`."""
 
     def __init__(self, server: MqttServer) -> None:
         self._server = server
 
     @property
     def is_open(self) -> bool:
-        """See `MqttGateway`."""
+        """Whether the MQTT server is ready for retained messages. If not, await `open` before publishing one."""
         return self._server.ready.is_set()
 
     async def open(self) -> None:
-        """See `MqttGateway`."""
+        """Wait until the MQTT server has recovered its state, and can accept retained messages."""
         await self._server.open()
 
     def check_retained(self, message: pb.Message) -> None:
-        """See `MqttGateway`."""
+        """Raise an error if a message cannot be an MQTT retained message.
+
+        It must go to the topic exchange, have a routing key that is a valid topic, and have no delay.
+        """
         if message.HasField("exchange") and split(message.exchange)[1] != TOPIC_EXCHANGE:
             raise invalid("exchange", message.exchange, f"{TOPIC_EXCHANGE} for a retained message")
         if not is_topic(swap_separators(message.address)):
@@ -38,7 +44,10 @@ class Gateway:
             raise invalid("delay", message.delay_ms, "none for a retained message")
 
     def check_origin(self, origin: pb.MqttOrigin) -> None:
-        """See `MqttGateway`. Invalid properties would end a subscriber's connection at each delivery."""
+        """Validate the MQTT sender details and properties of a forwarded message; see `MqttGateway`.
+
+        A message with invalid properties would break a subscriber's connection every time that it is delivered.
+        """
         if origin.qos > 2:
             raise invalid("messages.mqtt.qos", origin.qos, "0, 1 or 2")
         if len(longest := max(origin.user, origin.device, origin.client_id, key=len)) > MAX_CLIENT_ID_BYTES:

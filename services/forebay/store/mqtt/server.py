@@ -1,4 +1,4 @@
-"""Starts, runs and stops the MQTT state of a Store."""
+"""The MQTT server of a Store, which starts, runs and stops the handling of sessions and their messages."""
 
 import asyncio
 from collections.abc import Callable, Mapping
@@ -38,13 +38,21 @@ from forebay.store.mqtt.wire.topics import swap_separators
 from forebay.store.queueing.publishing.topology import Subscribers
 
 SAVE_SECONDS, SAVES_PER_SWEEP = 0.5, 120
-"""Interval at which the acknowledgements of QoS 1 are stored."""
+"""The timing of two background tasks.
+
+The sessions' progress, such as QoS 1 acknowledgements, is saved every `SAVE_SECONDS`. Expired messages are removed once
+every `SAVES_PER_SWEEP` saves.
+"""
 OPEN_SECONDS = 8.0
-"""Time for which a client waits for the recovery."""
+"""Maximum seconds that a client waits for the Store to restore its MQTT state from disk."""
 
 
 class MqttServer:
-    """It creates its queues for the first client. `find_user` returns a user or device, or raises `ServiceError`."""
+    """The MQTT broker inside a Store, which owns the sessions, subscriptions and retained messages.
+
+    Its internal queues are not created until the first client needs them. The callback `find_user` returns the
+    permissions of a user or device, or raises `ServiceError`.
+    """
 
     def __init__(
         self,
@@ -53,7 +61,11 @@ class MqttServer:
         find_user: Callable[[str, str], Principal],
         report: Callable[[str, str, str], None],
     ) -> None:
-        """`report` is that of `Context`."""
+        """Create the MQTT server's components.
+
+        `report` is called about dropped messages and full backlogs. It receives a reason code, a description, and the
+        affected client ID, queue or virtual host.
+        """
         context = Context(broker.mqtt_state, broker.route, broker.memory, clock, report, broker.quotas)
         groups = SharedGroups(context, broker)
         feeds = Feeds(broker.topology.changed, self._find_session, context.quotas.sessions)
@@ -77,14 +89,21 @@ class MqttServer:
         self._broker = broker
         self._queue = broker.mqtt_log
         self._first_unused = 0
-        """No position that sessions know is reused, even if the log has lost its newest messages."""
+        """The lowest position that a new message in the MQTT message log may get.
+
+        It is above every position that a stored session refers to. Those positions are thus not reused, even if the log
+        has lost its newest messages.
+        """
         self._started_at = 0
-        """The first position that this process can have assigned."""
+        """The position that the MQTT message log had reached when this process opened it."""
         self._resumed = False
         self._running: list[asyncio.Task[None]] = []
 
     async def load(self) -> None:
-        """Recover the subscriptions. That must precede the first publish, which would otherwise miss them."""
+        """Restore the persistent MQTT sessions and their subscriptions from disk.
+
+        Call it before anything is published, or the messages would not be routed to those subscriptions.
+        """
         await self.context.table.load()
         self._first_unused = max(self.sessions.load(), self.sessions.wills.last_position())
         await self._queue.recover()
@@ -108,19 +127,22 @@ class MqttServer:
         self.sessions.dispatcher.check_retained(message, size)
 
     def start(self, tasks: Supervisor) -> None:
-        """Start serving, once all queues are bound."""
+        """Start the MQTT server's background tasks. Call it once all queues have their bindings."""
         jobs = {"MQTT state": self.context.table.run, "MQTT messages": self._run, "MQTT progress": self._save}
         self._running = [tasks.spawn(name, job) for name, job in jobs.items()]
 
     def reconfigure(self, settings: MqttSettings) -> None:
-        """Apply new settings, and soon also the present permissions of the users."""
+        """Apply new MQTT settings, and schedule a check of the sessions against the users' permissions."""
         self.context.settings = settings
         self.routes.groups.reconfigure()
         self._users_changed = True
         self._broker.topology.changed()
 
     async def open(self) -> None:
-        """Wait until clients can be served. Raises `UnavailableError`."""
+        """Wait until the MQTT sessions are recovered and clients can connect.
+
+        Raises `UnavailableError` if that takes longer than `OPEN_SECONDS`.
+        """
         self._use()
         if not self.ready.is_set():
             with suppress(TimeoutError):
@@ -213,12 +235,15 @@ class MqttServer:
         return self.sessions.dispatcher.log.sizes if self.ready.is_set() else {}
 
     def stop(self) -> None:
-        """Disconnect the clients, without publishing their wills."""
+        """Disconnect all MQTT clients for a shutdown of the Store, without publishing their will messages."""
         self.context.stopping = True
         self._suspend(MqttError(Reason.SHUTTING_DOWN, "the Store is shutting down"))
 
     async def close(self) -> None:
-        """Store the last changes."""
+        """Shut down the MQTT server: disconnect its clients, and stop its background tasks.
+
+        It first waits, for a limited time, until the pending changes to sessions are durable.
+        """
         self.stop()
         with suppress(TimeoutError):
             async with asyncio.timeout(CLOSE_SECONDS if self._running else 0):

@@ -1,4 +1,7 @@
-"""Decides which limits apply to a claimed queue, from which no policy may remove a message. No I/O."""
+"""Decides which limits apply to a queue that a reader, such as a Spark job, has reserved (claimed).
+
+That reader addresses messages by position, and no policy may remove a message from the queue. No I/O.
+"""
 
 from forebay.api.queue_settings import Settings
 
@@ -6,10 +9,13 @@ LENGTH_LIMITS = ("max_length", "max_bytes")
 
 
 def claimed_settings(effective: Settings, own: Settings, operator_policy: Settings) -> Settings:
-    """Return those of a queue's effective settings that differ while it is claimed.
+    """Return the settings to override while a reader, such as Spark, has claimed a queue to read it by offset.
 
-    The queue's own limits stay, and so do those that refuse publishers. An operator policy is a cap that a tenant must
-    not lift with a claim, so its length limits refuse publishers too.
+    No policy may remove messages from such a queue. The queue's own TTL and length limits still apply, and so do limits
+    that refuse publishers instead of dropping messages.
+
+    A tenant must not escape an operator policy by claiming the queue. The length limits of such a policy therefore
+    stay, but refuse publishers.
     """
     settings: Settings = {"ttl_ms": own.get("ttl_ms")}
     if effective.get("overflow", "drop-head") == "drop-head":

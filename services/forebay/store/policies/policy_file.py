@@ -1,4 +1,7 @@
-"""Keeps the last valid policies in `policies.json`, for a start at which one is invalid. All functions block."""
+"""Saves the last valid version of each policy in `policies.json`. All functions block.
+
+If a configured policy is invalid when the Store starts, the saved version is used instead.
+"""
 
 import json
 from collections.abc import Mapping
@@ -17,10 +20,13 @@ NAME = "policies.json"
 
 
 def read(directory: Path) -> dict[str, Policy]:
-    """Return the policies by resource name. The configuration has the valid ones, so damage stops nothing."""
+    """Read the last valid policies from `policies.json`, and return them by resource name.
+
+    A missing or damaged file gives no policies, because the configuration supplies the valid ones anyway.
+    """
     try:
         resources = map(StorePolicy.model_validate, json.loads((directory / NAME).read_bytes()))
-        return {each.metadata.name: Policy.of(each) for each in resources}
+        return {item.metadata.name: Policy.of(item) for item in resources}
     except FileNotFoundError:
         return {}
     except (OSError, ValueError, TypeError, RecursionError, FieldError) as error:
@@ -29,8 +35,11 @@ def read(directory: Path) -> dict[str, Policy]:
 
 
 def write(directory: Path, policies: Mapping[str, Policy]) -> bool:
-    """Store the policies, and return whether that worked. A full disk must not hold up a policy that would free it."""
-    manifests = [{"metadata": {"name": name}, "spec": each.spec.given()} for name, each in policies.items()]
+    """Save the policies to `policies.json`, and return whether that worked.
+
+    An error is only logged. A full disk must not prevent applying a policy that would free space.
+    """
+    manifests = [{"metadata": {"name": name}, "spec": policy.spec.given()} for name, policy in policies.items()]
     try:
         replace(RealDisk(directory), NAME, json.dumps(manifests).encode())
     except (OSError, MessageStoreError) as error:

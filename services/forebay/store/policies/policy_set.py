@@ -21,7 +21,7 @@ ARGUMENT = "argument"
 RESOURCE = "resource"
 DEFAULT = "Store default"
 CLAIM = "claim"
-_UNSET = {each.attribute: getattr(QueueSpec, each.attribute) for each in POLICY_SETTINGS}
+_UNSET = {item.attribute: getattr(QueueSpec, item.attribute) for item in POLICY_SETTINGS}
 
 
 class _Defaults(NamedTuple):
@@ -42,7 +42,7 @@ class _Defaults(NamedTuple):
 
 
 class PolicySet:
-    """Immutable: a change of the configuration creates another."""
+    """The policies and queue defaults of a Store. It is immutable: a change of the configuration creates another."""
 
     def __init__(self, policies: Iterable[Policy] = (), store: StoreSpec | None = None) -> None:
         self.policies = list(policies)
@@ -50,17 +50,17 @@ class PolicySet:
         hosts = store.virtual_hosts if store else ()
         self._store_defaults = _Defaults.of(QueueDefaults(), defaults)
         self._host_defaults = {
-            each.name: _Defaults.of(each.queue_defaults, defaults) for each in hosts if each.queue_defaults
+            host.name: _Defaults.of(host.queue_defaults, defaults) for host in hosts if host.queue_defaults
         }
-        self.quorum_hosts = {each.name for each in hosts if each.default_queue_type is QueueType.QUORUM}
+        self.quorum_hosts = {host.name for host in hosts if host.default_queue_type is QueueType.QUORUM}
         by_host = defaultdict(list)
         for policy in self.policies:
             by_host[policy.spec.virtual_host].append(policy)
-        self._matchers = {host: PolicyMatcher(each) for host, each in by_host.items()}
-        self._has_alternates = any(each.spec.alternate_exchange is not None for each in self.policies)
+        self._matchers = {host: PolicyMatcher(group) for host, group in by_host.items()}
+        self._has_alternates = any(policy.spec.alternate_exchange is not None for policy in self.policies)
 
     def is_like(self, other: "PolicySet") -> bool:
-        """Return whether both have the same effect."""
+        """Return whether another policy set has the same effect as this one."""
         return self._inputs == other._inputs
 
     @property
@@ -80,12 +80,18 @@ class PolicySet:
         return defaults.quorum if _is_quorum(queue) else defaults.classic
 
     def of_queue(self, queue: QueueSpec) -> list[Policy]:
-        """Return the ordinary policy of a queue and then its operator policy, as far as it has them."""
+        """Return the policies that apply to a queue: its ordinary policy, then its operator policy.
+
+        Either may be absent.
+        """
         kind = PolicyTarget.QUORUM_QUEUES if _is_quorum(queue) else PolicyTarget.CLASSIC_QUEUES
         return [] if _serves_protocol(queue) else self._find(queue.name, kind)
 
     def apply(self, queue: QueueSpec) -> QueueSpec:
-        """Return a queue with its effective settings, whichever policies it had before."""
+        """Return a queue's settings with the current policies and defaults applied.
+
+        Any values from earlier policies are replaced.
+        """
         policies = self.of_queue(queue)
         if not (policies or queue.inherits or self._default_source(queue).settings):
             return queue
@@ -97,16 +103,16 @@ class PolicySet:
             settings["dead_letter_exchange"] = qualify(split(queue.name)[0], exchange)
         if queue.declared:
             settings["delete_after_ms"] = settings.pop("expires_ms")
-        operator_settings = next((each.settings for each in policies if each.spec.operator), {})
+        operator_settings = next((policy.settings for policy in policies if policy.spec.operator), {})
         settings["while_claimed"] = claimed_settings(settings, queue.stated, operator_settings)
-        names = {each.spec.operator: each.name for each in policies}
+        names = {policy.spec.operator: policy.name for policy in policies}
         inherits = bool(policies or self._default_source(queue).settings)
         return replace(
             queue, policy=names.get(False, ""), operator_policy=names.get(True, ""), inherits=inherits, **settings
         )
 
     def describe_queue(self, queue: QueueSpec, *, claimed: bool = False) -> list[pb.EffectiveSetting]:
-        """Return the effective settings of a queue, with their sources."""
+        """Return a queue's effective settings, each with where it comes from, such as a policy or a default."""
         sources = self._resolve(queue, self.of_queue(queue))
         if claimed:
             sources |= dict.fromkeys(queue.while_claimed, Source(CLAIM, queue.while_claimed))
@@ -120,9 +126,9 @@ class PolicySet:
         return found
 
     def effective_definition(self, queue: QueueSpec) -> dict[str, object]:
-        """Return what the two policies of a queue state together, under RabbitMQ's keys."""
+        """Return the combined settings of a queue's policy and operator policy, under RabbitMQ's key names."""
         nothing = Source("", {})
-        policies = [Source(each.source, each.settings) for each in self.of_queue(queue)]
+        policies = [Source(policy.source, policy.settings) for policy in self.of_queue(queue)]
         sources = resolve(nothing, policies, nothing, quorum=False)
         return to_definition({attribute: source.settings[attribute] for attribute, source in sources.items()})
 
@@ -130,21 +136,24 @@ class PolicySet:
         own = Source(ARGUMENT if queue.declared else RESOURCE, queue.stated)
         quorum = _is_quorum(queue)
         defaults = Source(DEFAULT, {}) if _serves_protocol(queue) else self._default_source(queue)
-        sources = [Source(each.source, each.settings) for each in policies]
+        sources = [Source(policy.source, policy.settings) for policy in policies]
         return resolve(own, sources, defaults, quorum=quorum and queue.declared)
 
     # Exchanges
     def of_exchange(self, name: str) -> list[Policy]:
-        """Like `of_queue`. The default exchange has none."""
+        """Return an exchange's ordinary policy and then its operator policy, if any. The default exchange has none."""
         return self._find(name, PolicyTarget.EXCHANGES) if split(name)[1] else []
 
     def alternate(self, exchange: str) -> str | None:
-        """Return the alternate exchange that the policies give an exchange. Both names are qualified."""
+        """Return the alternate exchange that a policy sets for `exchange`, or None if no policy sets one.
+
+        Both `exchange` and the result are qualified with the virtual host.
+        """
         policy = self._with_alternate(exchange)
         return qualify(policy.spec.virtual_host, policy.spec.alternate_exchange or "") if policy else None
 
     def describe_exchange(self, exchange: ExchangeSpec, *, configured: bool) -> list[pb.EffectiveSetting]:
-        """Like `describe_queue`."""
+        """Return the effective settings of an exchange, with their sources."""
         if exchange.alternate is not None:
             return [_setting("alternateExchange", split(exchange.alternate)[1], RESOURCE if configured else ARGUMENT)]
         policy = self._with_alternate(exchange.name)
@@ -152,7 +161,7 @@ class PolicySet:
 
     def _with_alternate(self, exchange: str) -> Policy | None:
         policies = self.of_exchange(exchange) if self._has_alternates else []
-        return next((each for each in reversed(policies) if each.spec.alternate_exchange is not None), None)
+        return next((policy for policy in reversed(policies) if policy.spec.alternate_exchange is not None), None)
 
     def _find(self, qualified_name: str, kind: PolicyTarget) -> list[Policy]:
         host, name = split(qualified_name)
@@ -164,7 +173,10 @@ def _is_quorum(queue: QueueSpec) -> bool:
 
 
 def _serves_protocol(queue: QueueSpec) -> bool:
-    """Return whether the Store has created a queue for itself, for direct reply-to or for a shared subscription."""
+    """Return whether the Store created a queue for its own purposes, so that no policy applies to it.
+
+    These are the internal queues, and the queues for direct reply-to and MQTT shared subscriptions.
+    """
     name = split(queue.name)[1]
     return queue.internal or (queue.declared and name.startswith("amq.") and not name.startswith("amq.gen-"))
 

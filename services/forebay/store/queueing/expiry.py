@@ -18,14 +18,20 @@ def expiry(taken_ms: int, queue_ttl: int | None, message_ttl: int | None) -> int
 def expiries(
     taken_ms: int, queue_ttl: int | None, ttls: Sequence[int | None] | None, positions: Sequence[int]
 ) -> list[int]:
-    """Return `expiry` for messages of a batch. `ttls` is None if no message has its own TTL."""
+    """Return the expiry time of the messages at these positions in a batch, in Unix milliseconds.
+
+    0 means never. `ttls` is None if no message has its own TTL.
+    """
     if ttls is None:
         return [expiry(taken_ms, queue_ttl, None)] * len(positions)
     return [expiry(taken_ms, queue_ttl, ttls[position]) for position in positions]
 
 
 def with_zero_ttl(queue_ttl: int | None, ttls: Sequence[int | None] | None, positions: Sequence[int]) -> Sequence[int]:
-    """Return the positions of the messages that must be delivered immediately or not at all."""
+    """Return those of `positions`, which are indexes into a published batch, whose messages have a TTL of 0.
+
+    Such a message expires unless it can be delivered immediately.
+    """
     if queue_ttl == 0:
         return positions
     if ttls is None:

@@ -1,29 +1,53 @@
-"""The table of how each kind of queue behaves, whatever its settings. Declared queues follow RabbitMQ."""
+"""Defines the fixed differences in behavior between StoreQueues, classic queues and quorum queues.
+
+These differences do not depend on a queue's settings. Queues that clients declare behave like those of RabbitMQ.
+"""
 
 from typing import NamedTuple
 
 
 class QueueRules(NamedTuple):
-    """The behavior of one kind of queue. The defaults are those of a StoreQueue."""
+    """Flags for the behavior that differs between StoreQueues, classic queues and quorum queues.
+
+    The default values describe a StoreQueue.
+    """
 
     counts_bodies_only: bool = False
-    """Whether its size limit counts only bodies, rather than whole messages."""
+    """Whether the queue's size limit counts only bodies, rather than whole messages."""
     drops_lowest_priority: bool = True
-    """Whether a length limit drops from the lowest priority, rather than the message that is next to be delivered."""
+    """Whether a full priority queue drops messages of the lowest priority first.
+
+    If not, it drops the message that would be delivered next.
+    """
     overflows_before_expiry: bool = False
-    """Whether a message with a TTL of 0 overflows a length limit of 0, rather than expiring."""
+    """Whether a message with a TTL of 0 counts as overflow, rather than as expired, if the length limit is 0.
+
+    This matters only if no consumer takes the message at once.
+    """
     refuses_before_delivery: bool = False
-    """Whether a length limit of 0 refuses even the messages that a consumer could take at once."""
+    """Whether a queue with a length limit of 0 that refuses overflow refuses every message.
+
+    If not, it still accepts the messages that a consumer can take at once.
+    """
     retains_dead_letters: bool = True
-    """Whether its default dead-letter strategy is `AtLeastOnce`."""
+    """Whether the queue's default dead-letter strategy is `AtLeastOnce`."""
     keeps_set_aside_letters: bool = False
-    """Whether its letters that are set aside are kept like those of `AtLeastOnce`, whatever its strategy."""
+    """Whether the queue's undeliverable dead letters must never be dropped to free disk space.
+
+    If it is False, they are protected only if the queue uses the dead-letter strategy `AtLeastOnce`.
+    """
     delivers_past_lowered_limit: bool = False
-    """Whether a message gets one more delivery after the delivery limit has been lowered."""
+    """Whether a message that already exceeds a newly lowered delivery limit is delivered once more.
+
+    If not, it is dead-lettered without another delivery.
+    """
     preempts_active_consumer: bool = False
-    """Whether a consumer with a higher priority takes over from the single active one."""
+    """Whether a new consumer with a higher priority replaces the queue's current single active consumer."""
     sends_requeued_back: bool = False
-    """Whether a message that keeps being requeued goes behind the others, if there is no delivery limit."""
+    """Whether a message that is requeued again and again is eventually moved to the back of the queue.
+
+    This applies only if the queue has no delivery limit.
+    """
 
 
 STORE_QUEUE = QueueRules()
@@ -42,7 +66,11 @@ FORMER_QUORUM = FORMER_CLASSIC._replace(preempts_active_consumer=True, sends_req
 
 
 def choose_rules(*, declared: bool, quorum: bool, former: bool) -> QueueRules:
-    """Return the row of a queue. The Store's own queues, and StoreQueues declared as quorum queues, are StoreQueues."""
+    """Return the `QueueRules` for a StoreQueue, a classic queue or a quorum queue.
+
+    `former` means that a client declared the queue before release 0.5.0. Unless `declared` is set, the rules of a
+    StoreQueue apply. That includes internal queues, and StoreQueues that a client has redeclared as quorum queues.
+    """
     if not declared:
         return STORE_QUEUE
     if former:

@@ -1,11 +1,12 @@
 """Enforces the length limits of a queue with the `drop-head` overflow policy.
 
-- Messages that consumers can take at once do not count, unless the limit includes unacknowledged ones. Otherwise a
-  burst would lose messages although the consumers keep up.
-- Messages that were requeued to the back are the oldest, so they are dropped first.
-- Dead letters without a target give way to newer messages, and are set aside rather than dropped.
-- If a size limit counts only bodies, nothing is dropped after a start until the overhead of a message is known. Whole
-  sizes would drop too much.
+- Messages that consumers can take at once do not count toward a limit, unless it includes unacknowledged messages.
+  Otherwise a burst would lose messages although the consumers keep up.
+- Messages that were requeued at the back of the queue are dropped first, because they are the oldest.
+- Dead letters that wait for a target also have to make room for newer messages. They are not dropped, but moved to a
+  queue for undeliverable dead letters.
+- A size limit that counts only bodies needs an estimate of the other bytes per message. After a start, nothing is
+  dropped until that estimate exists, because counting whole messages would drop too many.
 """
 
 from collections.abc import Callable, Sequence
@@ -19,10 +20,10 @@ from forebay.store.queueing.delivery.redelivery import Redelivery
 from forebay.store.queueing.queue_core import QueueCore
 
 MAX_TRIM_PASSES = 500
-"""Maximum number of passes before yielding to the event loop."""
+"""Maximum number of rounds of dropping excess messages before other tasks on the event loop may run."""
 SAMPLE_MESSAGES = 200
 SAMPLE_BYTES = 256 << 10
-"""Stored messages from which `QueueCore.overhead` is estimated after a start."""
+"""Maximum bytes of stored messages that are sampled to estimate `QueueCore.overhead` after a start."""
 
 
 class LengthLimiter:
@@ -37,7 +38,11 @@ class LengthLimiter:
         *,
         on_overflow: Callable[[Sequence[Run]], None],
     ) -> None:
-        """`demand` is that of `DeliveryDispatcher`. `on_overflow` receives the messages that are dropped."""
+        """Create the limiter.
+
+        `demand` returns how many messages the consumers are about to take; see `DeliveryDispatcher.demand`.
+        `on_overflow` receives the messages that are dropped.
+        """
         self._on_overflow = on_overflow
         self._demand = demand
         self._redelivery = redelivery
@@ -47,7 +52,10 @@ class LengthLimiter:
         """Upper bound on the size of any message in the queue."""
 
     def trim(self) -> None:
-        """Drop excess messages whose metadata is in memory, and wake the background task if more must go."""
+        """Drop the oldest messages while the queue exceeds its length limits, without reading from disk.
+
+        If more must be dropped, wake the queue's background task to continue.
+        """
         core = self._core
         if not limits.has_limit(core.spec):
             return
@@ -66,13 +74,17 @@ class LengthLimiter:
             core.wake()
 
     def discard(self, runs: Sequence[Run]) -> None:
-        """Count held messages as dropped, and remove or dead-letter them."""
+        """Dead-letter or delete messages that a length limit has pushed out of the queue, and count them as dropped."""
         self._core.counters.dropped += total(runs)
         self._on_overflow(runs)
         self._dead_letters.discard(runs, deaths.MAXLEN)
 
     async def trim_deep(self) -> None:
-        """Like `trim`, but also load messages that are only on disk, and set aside dead letters without a target."""
+        """Enforce the queue's length limits, reading messages from disk if that is needed to drop them.
+
+        Dead letters without a target also count toward the limits. Excess ones move to the queue for undeliverable dead
+        letters.
+        """
         core = self._core
         if self._needs_sample:
             runs, _ = await core.backing.browse(0, SAMPLE_MESSAGES, SAMPLE_BYTES)
@@ -85,7 +97,10 @@ class LengthLimiter:
             core.wake()
 
     def measure(self, contents: Sequence[bytes]) -> None:
-        """Include messages in `QueueCore.overhead`: as in RabbitMQ, a declared queue's limit counts only bodies."""
+        """Update the estimate of each message's bytes beyond its body (`QueueCore.overhead`) with these messages.
+
+        As in RabbitMQ, the size limit of a client-declared queue counts only bodies.
+        """
         core = self._core
         if contents:
             overhead = sum(len(content) - len(pb.Message.FromString(content).body) for content in contents)
@@ -94,7 +109,10 @@ class LengthLimiter:
 
     @property
     def depth(self) -> limits.QueueDepth:
-        """All that the limits apply to when a message arrives."""
+        """The queue's current message counts and sizes, for checking its length limits when a message arrives.
+
+        They include the dead letters that wait in the queue because they have no target.
+        """
         core = self._core
         letters = self._dead_letters.unrouted
         if not (letters.count or core.overhead):
@@ -113,7 +131,10 @@ class LengthLimiter:
         )
 
     def _excess_letters(self) -> tuple[int, int]:
-        """Return the count and size by which dead letters without a target have to give way to newer messages."""
+        """Return by how many messages and bytes the queue is over its limits, if it has unroutable dead letters.
+
+        That many of these dead letters must leave the queue to make room for newer messages.
+        """
         core = self._core
         if not self._dead_letters.unrouted.count or core.spec.overflow != "drop-head":
             return 0, 0
@@ -124,7 +145,10 @@ class LengthLimiter:
 
     @property
     def excess(self) -> int:
-        """Lower bound on the number of ready messages to drop."""
+        """A lower bound on the number of ready messages to drop because of the queue's length limits.
+
+        The queue may still exceed its size limit after that many are dropped.
+        """
         core = self._core
         if core.spec.overflow != "drop-head" or not limits.has_limit(core.spec) or self._needs_sample:
             return 0

@@ -17,10 +17,13 @@ class QueueDepth(NamedTuple):
     """Unacknowledged messages."""
     unacked_bytes: int
     letters: int = 0
-    """Dead letters without a target."""
+    """Number of dead letters that stay in this queue because no target queue matches them.
+
+    They count toward its length limit.
+    """
     letter_bytes: int = 0
     overhead: float = 0
-    """Bytes of each message that the size limit does not count."""
+    """Estimated bytes per message, such as headers, to leave out when applying the queue's size limit."""
 
 
 def has_limit(spec: QueueSpec) -> bool:
@@ -29,7 +32,10 @@ def has_limit(spec: QueueSpec) -> bool:
 
 
 def without_demand(depth: QueueDepth, demand: int) -> QueueDepth:
-    """Return the depth once consumers have taken that many ready messages, assuming that those have average size."""
+    """Return the message counts and sizes that the queue will have once consumers take `demand` messages.
+
+    The taken messages are assumed to have the average size of the ready ones.
+    """
     if not (taken := min(demand, depth.ready)):
         return depth
     size = depth.ready_bytes * taken // depth.ready
@@ -42,7 +48,7 @@ def without_demand(depth: QueueDepth, demand: int) -> QueueDepth:
 
 
 def count_fitting(spec: QueueSpec, depth: QueueDepth, sizes: Iterable[int]) -> int:
-    """Return how many leading messages of these sizes fit within the limits."""
+    """Return how many new messages with these `sizes`, taken in order, fit within the queue's length limits."""
     count, size_bytes = _counted(spec, depth)
     number = 0
     for size in sizes:
@@ -66,14 +72,17 @@ def excess(spec: QueueSpec, depth: QueueDepth, largest: int) -> int:
 
 
 def overshoot(spec: QueueSpec, depth: QueueDepth) -> tuple[int, int]:
-    """Return the messages and the bytes by which a queue exceeds its limits; 0 or less for a limit that it keeps."""
+    """Return by how many messages and bytes a queue exceeds its length limit and its size limit.
+
+    A value is 0 or negative if that limit is not exceeded.
+    """
     count, size_bytes = _counted(spec, depth)
     too_many = count - spec.max_length if spec.max_length is not None else 0
     return too_many, size_bytes - spec.max_bytes if spec.max_bytes is not None else 0
 
 
 def is_half_full(spec: QueueSpec, depth: QueueDepth) -> bool:
-    """Return whether a queue has used more than half of a limit."""
+    """Return whether a queue has reached more than half of its maximum length or maximum size."""
     count, size_bytes = _counted(spec, depth)
     return _over(spec, 2 * count, 2 * size_bytes)
 

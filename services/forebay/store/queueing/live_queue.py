@@ -1,12 +1,14 @@
-"""A running queue: accepts messages, takes part in group commits, and runs its background maintenance.
+"""A running queue, which accepts messages, takes part in group commits and runs background maintenance.
 
-When an arriving message gets its outcome:
+These rules decide when a published message is confirmed:
 
-- A persistent message is confirmed and delivered only after its commit, so that a crash cannot undo either.
-- A transient one skips the commit if the queue has a consumer and few ready messages, and nothing has to be written
-  for it. It never skips ahead of uncommitted messages, which would change the order.
-- A duplicate waits for a commit too, because its original may be uncommitted.
-- If the queue ends first, the waiting messages are refused. They may have been stored, so a retry can repeat them.
+- A persistent message is confirmed and delivered only after it is committed, so that a crash cannot undo either. If it
+  is discarded on arrival because its TTL is 0, it is confirmed without a commit.
+- A transient message is confirmed without a commit if the queue has a consumer and few ready messages, and nothing has
+  to be written for the message. It still waits if earlier messages are uncommitted, to keep the order.
+- A duplicate waits for a commit too, because the original message may not be committed yet.
+- If the queue stops or crashes before the commit, the waiting messages are refused. They may have been stored anyway,
+  so a retry can create duplicates.
 
 New messages are offered to the consumers before a length limit drops any, so that a burst loses nothing that the
 consumers could have taken.
@@ -73,40 +75,52 @@ from forebay.store.queueing.timer import Timer
 log = structlog.stdlib.get_logger(__name__)
 
 MAX_GET_BYTES = 16 << 20
-"""Bytes of a response to Get, whatever the client accepts; a single message may be larger."""
+"""Maximum bytes of a response to Get, whatever the client accepts; a single message may be larger."""
 MIN_RESPONSE_BYTES = 1 << 20
 ID_EXPIRY_SECONDS = 1.0
-"""Time by which expired message IDs may be freed late, so that a busy queue frees many at once."""
+"""Seconds by which the cleanup of expired deduplication IDs is postponed.
+
+The delay lets a busy queue free many IDs in one step.
+"""
 MAX_READY_WITHOUT_COMMIT = 256
-"""Behind more messages than this, transient ones wait for a commit too, which paces their publishers while paging."""
+"""Number of ready messages above which new transient messages are confirmed only after a commit.
+
+That slows their publishers down while the queue pages its backlog out to disk.
+"""
 
 
 class MemoryHooks(NamedTuple):
-    """How a queue takes part in its store's memory control."""
+    """The callbacks and the delivery budget through which a queue reports its memory use to the Store."""
 
     changed: "Callable[[LiveQueue], None]"
     """Called when the memory that the queue uses may have changed."""
     grew: Callable[[int], None]
-    """Called with the bytes by which it has grown."""
+    """Callback that a queue calls when its memory use has grown, with the increase in bytes."""
     deliveries: TransferBudget
     expect: Callable[[int], None]
-    """Called with the size of a message that is about to be sent; see `ProcessMemory.expect`."""
+    """Callback that a queue calls with the size of a message that it is about to send.
+
+    The process then keeps memory free for messages of that size; see `ProcessMemory.expect`.
+    """
 
 
 @dataclass(frozen=True)
 class QueueListeners:
-    """The functions to call at each event of any queue. The queue crashes if one of them raises."""
+    """Callbacks for when any queue of the Store starts, loses its last consumer, or overflows.
+
+    If a callback raises an exception, that queue crashes.
+    """
 
     started: "list[Callable[[LiveQueue], None]]" = field(default_factory=list)
-    """At each start, before the queue serves."""
+    """Functions called at each start of a queue, before it serves."""
     unused: "list[Callable[[LiveQueue], None]]" = field(default_factory=list)
-    """When its last consumer has gone."""
+    """Functions called when a queue's last consumer has gone."""
     overflowed: "list[Callable[[LiveQueue], None]]" = field(default_factory=list)
-    """When a length limit drops messages."""
+    """Functions called when a length limit drops messages from a queue."""
 
 
 class HubLinks(NamedTuple):
-    """What all queues of a hub share."""
+    """The objects and callbacks that all queues of a store share."""
 
     forward: Forward
     moves: Moves
@@ -117,10 +131,11 @@ class HubLinks(NamedTuple):
 
 
 class LiveQueue:
-    """One queue from startup until it stops or crashes. It is a `CommitParticipant`.
+    """A running queue. Each restart of the queue creates a new instance.
 
-    An exception in a commit, timer or dead-letter callback calls `crash`. Other methods raise, and their caller must
-    then call `crash`.
+    It takes part in group commits as a `CommitParticipant`. If a commit, timer or dead-letter callback fails, the queue
+    calls `crash` itself. The same goes for the methods that limit its memory, such as `update_memory_target`. The other
+    methods pass exceptions on, and their caller must then call `crash`.
     """
 
     def __init__(
@@ -133,9 +148,12 @@ class LiveQueue:
         links: HubLinks,
     ) -> None:
         self.readers: list[Callable[[], None]] = []
-        """Called when messages have become ready. A queue with readers of its own serves no consumers."""
+        """Callbacks that run when messages become ready, for the Store's own reading of an internal queue.
+
+        A queue that has any does not deliver to consumers.
+        """
         self.logged = spec.implementation == BUILT_IN and not spec.temporary
-        """See `CommitParticipant`."""
+        """Whether the write-ahead log writes this queue's changes."""
         levels = get_levels(backing) if spec.implementation == BUILT_IN else ()
         self._built_in_levels = [level for level in levels if isinstance(level, VariableQueue)]
         self._memory = links.memory
@@ -148,11 +166,16 @@ class LiveQueue:
         self._ended = False
         self.deduplication = Deduplication(backing.mark)
         self._letters_arrived = self.has_letters = False
-        """Dead letters are synced in every fsync mode, because their source deletes the originals."""
+        """Two flags that track dead letters which this queue has received from other queues.
+
+        `_letters_arrived` says whether any have arrived since the last commit began, and `has_letters` whether that
+        commit includes any. Such a commit is synced in every fsync mode, because the source queue then deletes the
+        originals.
+        """
         self._publishes_arrived = self.has_publishes = False
         self._committing: list[CommitWaiter] = []
         self._taken = (0, 0)
-        """Count and size of the new messages in the commit in progress."""
+        """The number and total bytes of the newly published messages that the current commit is writing."""
         self._used = clock.monotonic()
         self._duration = inf
         self._timer = Timer(clock, self._wakeup.set)
@@ -199,7 +222,7 @@ class LiveQueue:
         )
 
     async def recover(self) -> None:
-        """Restore the deduplication state and the claim from disk."""
+        """Restore the deduplication state, and any reader's exclusive claim on the queue, from disk."""
         backing = self.core.backing
         self.claim.restore()
         self._set_spec(self._unclaimed_spec)
@@ -209,7 +232,10 @@ class LiveQueue:
         self._wakeup.set()
 
     async def _unmarked_origins(self) -> list[tuple[bytes, int]]:
-        """Return the publisher and number of each recovered message whose mark may have been lost."""
+        """Return the publisher and sequence number of the messages that are newer than the deduplication state.
+
+        That state is written after the messages, so a crash can leave stored messages that it does not cover.
+        """
         backing, budget = self.core.backing, self.core.deliveries
         origins: list[tuple[bytes, int]] = []
         with budget.holder() as holder:
@@ -229,7 +255,10 @@ class LiveQueue:
 
     @cached_property
     def shedder(self) -> Shedder:
-        """Drops messages for lack of disk space, with the same effects as a length limit."""
+        """The `Shedder` that drops this queue's messages to free disk space.
+
+        The dropped messages are treated like those that a length limit drops.
+        """
         return Shedder(self.core, self._limiter.discard)
 
     def _overflowed(self, runs: Sequence[Run]) -> None:
@@ -265,7 +294,10 @@ class LiveQueue:
 
     # Publishing
     def admit(self, incoming: IncomingBatch, positions: Sequence[int]) -> Admission:
-        """Classify messages of a batch without enqueueing any."""
+        """Decide which messages of a published batch the queue accepts, refuses or treats as duplicates.
+
+        No message is enqueued yet.
+        """
         spec = self.core.spec
         admitted = self.deduplication.classify(incoming, positions)
         new = admitted.kept
@@ -347,7 +379,10 @@ class LiveQueue:
         core.uncommitted_bytes += size
 
     def _enter_without_commit(self, arrivals: Arrivals, incoming: IncomingBatch) -> bool:
-        """Dispatch transient messages at once if nothing has to be written for or before them. Returns whether so."""
+        """Enqueue and deliver transient messages without waiting for a commit, and return whether it did.
+
+        It is possible only if nothing has to be written for them or before them.
+        """
         core = self.core
         dispatcher = self.dispatcher
         if core.uncommitted or arrivals.stored or incoming.needs_commit or not self._built_in_levels:
@@ -370,15 +405,15 @@ class LiveQueue:
         return True
 
     def record_sequences(self, admitted: Admission, incoming: IncomingBatch, origin_first: int) -> None:
-        """See `Deduplication.record_numbers`."""
+        """Record the publishers' sequence numbers of admitted messages, for deduplication."""
         if added := self.deduplication.record_numbers(admitted, incoming, origin_first):
             self._grew(added)
         self.core.request_commit()
 
     def _confirm_after_commit(self, confirm: PendingConfirm, positions: Sequence[int], outcome: int) -> None:
-        """Record an outcome that holds after the next commit.
+        """Record the outcome of published messages, but hold back their confirm until the next commit.
 
-        A duplicate waits too: its original may be uncommitted.
+        A duplicate waits too, because its original may not be committed yet.
         """
         confirm.note(positions, outcome)
         confirm.wait()
@@ -389,7 +424,11 @@ class LiveQueue:
             self.core.wait(waiter)
 
     def _dead_letter_refused(self, incoming: IncomingBatch, positions: Sequence[int], confirm: PendingConfirm) -> None:
-        """Dead-letter refused messages. If that fails, their publisher still has them."""
+        """Dead-letter the messages of a published batch that this queue has refused because it is full.
+
+        A message that cannot be dead-lettered is flagged in `confirm`. It is not lost, because its publisher still has
+        it.
+        """
 
         def note_failed(failed: Set[int]) -> None:
             confirm.broken.update(positions[at] for at in failed)
@@ -405,7 +444,7 @@ class LiveQueue:
 
     # Group commit
     def take(self) -> Batch | None:
-        """See `CommitParticipant`."""
+        """Collect the queue's changes for the commit that is starting. Return None if there is nothing to write."""
         self.has_letters |= self._letters_arrived
         self.has_publishes |= self._publishes_arrived
         self._letters_arrived = self._publishes_arrived = False
@@ -424,15 +463,24 @@ class LiveQueue:
             return self._moves.take_tied()
 
     def mark_sequences(self) -> None:
-        """See `CommitParticipant`."""
+        """Add each publisher's highest sequence number to the data that the queue writes next.
+
+        The numbers serve to detect duplicates after a restart.
+        """
         self._guarded(self.deduplication.write_marks)
 
     def write(self, batch: Batch, *, sync: bool) -> None:
-        """See `CommitParticipant`."""
+        """Write the queue's changes that `take` has returned to disk.
+
+        They are also synced if `sync` is true or they include dead letters.
+        """
         self.core.backing.write(batch, sync=sync or self.has_letters)
 
     def settle(self, batch: Batch | None) -> bool:
-        """See `CommitParticipant`."""
+        """Complete a commit: make its new messages ready, and notify those who wait for it.
+
+        `batch` is the result of `take`, which may be None. Return whether any messages became ready.
+        """
         if self._failure or self._ended:
             return False
         core = self.core
@@ -455,14 +503,17 @@ class LiveQueue:
         return became_ready > 0
 
     def dispatch(self) -> None:
-        """See `CommitParticipant`."""
+        """Offer the messages that have become ready to the consumers."""
         if not self.readers:
             self._guarded(self._dispatch)
         for reader in self.readers:
             self._guarded(reader)
 
     def settle_removals(self, batch: Batch) -> None:
-        """See `CommitParticipant`."""
+        """Complete a commit in which the full disk allowed only this queue's message removals to be written.
+
+        The new messages and counter updates in `batch` still wait for disk space.
+        """
         self._guarded(lambda: self._settle_removals(batch))
 
     def _settle_removals(self, batch: Batch) -> None:
@@ -475,7 +526,7 @@ class LiveQueue:
                 waiter.committed()
 
     def _dispatch(self) -> None:
-        """Offer new messages to the consumers, and only then apply the limits to the rest."""
+        """Deliver ready messages to the consumers first, then apply expiry and length limits to those left over."""
         core = self.core
         if self.dispatcher.serve():
             self.dispatcher.expire()
@@ -485,20 +536,20 @@ class LiveQueue:
 
     @property
     def unsynced(self) -> bool:
-        """See `CommitParticipant`."""
+        """Whether there are writes that have not been synced."""
         return self.core.backing.unsynced
 
     def sync(self) -> None:
-        """See `CommitParticipant`."""
+        """Sync all writes. See `CommitParticipant`."""
         self.core.backing.sync()
 
     @property
     def checkpoint_due(self) -> bool:
-        """See `CommitParticipant`."""
+        """Whether `checkpoint` should be called."""
         return not (self._failure or self._ended) and self.core.backing.checkpoint_due
 
     def checkpoint(self) -> None:
-        """See `CommitParticipant`."""
+        """Compact the journal. See `CommitParticipant`."""
         self.core.backing.checkpoint()
 
     @property
@@ -508,7 +559,7 @@ class LiveQueue:
 
     # Crash and shutdown
     def crash(self, error: Exception) -> None:
-        """Record a failure, which `work` then raises."""
+        """Mark the queue as crashed. Its background task, `work`, then raises `error`."""
         if self._failure is None:
             self._failure = error
             self.failed = True
@@ -516,7 +567,7 @@ class LiveQueue:
         self._wakeup.set()
 
     def end(self, reason: str) -> None:
-        """Stop the queue and fail all commit waiters."""
+        """Stop the queue. Everyone who waits for one of its commits is told that it failed, with `reason`."""
         self._ended = True
         with suppress(Exception):  # It may have crashed. Closing it writes the uncommitted messages if it can.
             self.deduplication.close()
@@ -535,7 +586,7 @@ class LiveQueue:
                 self.crash(error)
 
     def update_memory_target(self, duration: float) -> None:
-        """Update the rates, and keep `duration` seconds of traffic in memory."""
+        """Measure the queue's message rates, and limit its cache to `duration` seconds' worth of messages."""
         self._guarded(lambda: self._update_memory_target(duration))
 
     def _update_memory_target(self, duration: float) -> None:
@@ -558,12 +609,15 @@ class LiveQueue:
         self._guarded(self.core.request_commit)
 
     def forget_publishers(self, max_bytes: int) -> None:
-        """See `Deduplication.shrink`."""
+        """Shrink the queue's deduplication data to `max_bytes`, by forgetting its oldest entries."""
         self._guarded(lambda: self.deduplication.shrink(max_bytes))
         self._guarded(self.core.request_commit)
 
     def limit_deliveries(self, limited: bool) -> None:
-        """Start or end the limitation of deliveries that keeps the queue from holding more messages."""
+        """Start or stop restricting deliveries, so that the queue's unacknowledged messages use no more memory.
+
+        The deliveries of an internal queue are never restricted.
+        """
         self._guarded(lambda: self.dispatcher.limit(limited and not self.core.spec.internal))
 
     # Calls
@@ -577,7 +631,7 @@ class LiveQueue:
         return 0.0 if self._in_use else self.core.clock.monotonic() - self._used
 
     async def committed(self, *, removals_only: bool = False) -> None:
-        """Wait until everything so far is durable. Raises `UnavailableError` if the queue ends first.
+        """Wait until all of the queue's changes so far are durable. Raises `UnavailableError` if the queue stops first.
 
         With `removals_only`, it does not wait for new messages that a full disk has postponed.
         """
@@ -589,7 +643,10 @@ class LiveQueue:
         await call.future
 
     def response_bytes(self, wanted: int) -> int:
-        """Return the size to which the memory limits the messages of a unary response."""
+        """Return the size limit in bytes for a Get or Browse response.
+
+        It is `wanted`, or less if the Store's memory budget for deliveries is smaller.
+        """
         return min(wanted, max(self.core.deliveries.limit, MIN_RESPONSE_BYTES))
 
     async def get(self, count: int, receive_limit: int) -> list[Run]:
@@ -643,7 +700,7 @@ class LiveQueue:
         return removed
 
     async def resend(self, count: int, send: resending.Resend) -> pb.ResendResponse:
-        """See `resending.resend`."""
+        """Resend up to `count` messages from the head of this queue of undeliverable dead letters."""
         return await resending.resend(self.core, self._moves, self._guarded, count, send)
 
     # Background maintenance
@@ -681,7 +738,11 @@ class LiveQueue:
             self._wakeup.set()
 
     async def _change_order(self) -> None:
-        """Take one step in a change of the ordering key, which cannot wait for a consumer."""
+        """Do the next step of switching the queue to a new ordering key setting.
+
+        It reads the necessary messages from disk, and applies the setting once all are read. It runs in the background,
+        so that the switch completes even if no consumer asks for messages.
+        """
         order = self.dispatcher.order
         if order is not None and (order.is_changing or order.is_off):
             await order.warm()
@@ -720,12 +781,12 @@ class LiveQueue:
         return bool(len(self.dispatcher.consumers) or self.claim.owner)
 
     def _unused_for(self) -> float:
-        """Return the seconds since the queue expired; negative if it has not."""
+        """Return the seconds by which the queue's idle time exceeds `expires_ms`; negative if it does not."""
         expires = self.core.spec.expires_ms
         return -1.0 if expires is None else self.core.clock.monotonic() - self._used - expires / 1000
 
     def _arm(self) -> None:
-        """Set the timer for the next deadline."""
+        """Set the queue's timer to its next deadline, such as the next message expiry or dead-letter retry."""
         core = self.core
         if (next_expiry := core.backing.next_expiry()) and not (self.dead_letters.busy or core.defers_expiry):
             self._timer.set((next_expiry + 1) / 1000 - core.clock.wall())

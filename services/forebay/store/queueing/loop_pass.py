@@ -1,4 +1,4 @@
-"""Runs the work that connections and queues have gathered, in one callback of the event loop."""
+"""Collects small tasks from connections and queues, and runs them together in one event loop callback."""
 
 import asyncio
 from collections.abc import Callable
@@ -8,30 +8,40 @@ import structlog
 log = structlog.stdlib.get_logger(__name__)
 
 INPUT, DELIVERY, OUTPUT = range(3)
-"""Phases: publishes and acknowledgements reach the queues, deliveries are encoded, sockets are written."""
+"""The phases of a pass, in order: input reaches the queues, deliveries are encoded, and sockets are written."""
 EARLY_BYTES = 256 << 10
-"""Size of the deliveries that may be encoded ahead of their phase between two passes, outside the memory budget."""
+"""Maximum bytes of deliveries that may be encoded immediately, between two runs of `LoopPass`.
+
+Further deliveries wait for its `DELIVERY` phase. These bytes are not charged to the memory budget.
+"""
 
 
 class LoopPass:
-    """A step for a later phase joins the running pass, so a connection gets one write for all that a pass causes."""
+    """Runs the callbacks that were added during one event loop iteration, grouped into phases.
+
+    The phases are input, delivery and output. A callback can add callbacks for a later phase, which then run in the
+    same pass. Each connection therefore needs only one socket write for all output that a pass produces.
+    """
 
     def __init__(self) -> None:
         self.early_bytes = EARLY_BYTES
-        """What is left of `EARLY_BYTES`."""
+        """The bytes of deliveries that may still be encoded immediately, without waiting for the `DELIVERY` phase.
+
+        It is reset to `EARLY_BYTES` after each pass.
+        """
         self._loop = asyncio.get_running_loop()
         self._phases: list[list[Callable[[], None]]] = [[], [], []]
         self._scheduled = False
 
     def add(self, phase: int, step: Callable[[], None]) -> None:
-        """Run a step soon, after the earlier ones of its phase."""
+        """Schedule the callback `step` to run in `phase`, after the callbacks already added to that phase."""
         self._phases[phase].append(step)
         if not self._scheduled:
             self._scheduled = True
             self._loop.call_soon(self._run)
 
     def write_now(self) -> None:
-        """Write the gathered output without waiting for the pass."""
+        """Write the connections' buffered output now, instead of at the end of the event loop pass."""
         if self._phases[OUTPUT]:
             self._run_phase(OUTPUT)
 

@@ -6,7 +6,7 @@ from forebay.store.queueing.queue_core import QueueCore
 
 
 def count_messages(status: pb.QueueStatus, core: QueueCore, redelivery: Redelivery) -> None:
-    """Set the number of messages in each state, their total and their sizes."""
+    """Fill in the message counts and sizes of a queue's `status`, such as ready, unacknowledged and delayed."""
     depth = core.depth
     status.arriving = core.uncommitted
     status.ready = core.ready

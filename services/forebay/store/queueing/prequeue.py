@@ -1,4 +1,4 @@
-"""Decides, at each start of a queue process, whether to recover or start fresh, and opens its backing queue."""
+"""Opens a queue's storage when the queue starts, and decides whether to recover its messages or start empty."""
 
 from contextlib import closing
 from dataclasses import replace
@@ -20,13 +20,16 @@ class Role(Enum):
     """The way in which a queue starts."""
 
     FRESH = "fresh"
-    """Start empty."""
+    """The queue starts empty, without recovering messages from disk."""
     RECOVERING = "recovering"
     """Recover the messages on disk."""
 
 
 def decide(spec: QueueSpec, *, exists: bool) -> Role:
-    """Choose the role, given whether the queue's directory exists. A non-durable queue always starts fresh."""
+    """Decide whether a queue recovers its messages from disk or starts empty.
+
+    It recovers them only if it is durable and its directory `exists`.
+    """
     return Role.RECOVERING if exists and spec.durable else Role.FRESH
 
 
@@ -65,7 +68,10 @@ async def _open_mirrored(spec: QueueSpec, environment: QueueEnvironment, followe
 
 
 def _prepare(role: Role, spec: QueueSpec, environment: QueueEnvironment) -> None:
-    """Clear a directory that the queue cannot continue from, unless it holds durable messages. Blocks."""
+    """Erase a queue's existing directory if the queue must start empty or its priority levels conflict.
+
+    If the directory holds durable messages, raise `StoredQueueConflictError` instead. Blocks.
+    """
     disk, path = environment.disk, environment.directory
     if not disk.exists(path):
         return

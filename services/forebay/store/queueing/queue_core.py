@@ -15,9 +15,12 @@ from forebay.store.queueing.queue_status import QueueCounters
 from forebay.store.queueing.spec import QueueSpec
 
 MESSAGE_OVERHEAD = 200
-"""Estimated bytes of metadata per message outside delta, in the queue and its index."""
+"""Estimated bytes of metadata, in the queue and its index, for each message that is not only on disk."""
 RUN_OVERHEAD = 600
-"""Estimated further bytes per run. A message that arrives alone in its queue is a run of its own."""
+"""Estimated bytes of metadata for each batch of messages (run) in a queue, on top of the bytes per message.
+
+A message that arrives alone is a batch of its own.
+"""
 
 
 class QueueCore:
@@ -51,25 +54,41 @@ class QueueCore:
         self.deliveries = deliveries
         self.grew = on_growth
         self.waiting: list[CommitWaiter] = []
-        """Waiters to notify after the next commit."""
+        """The objects to notify when the queue's next commit has completed, such as pending publisher confirms."""
         self.waiting_lazily: list[CommitWaiter] = []
-        """Waiters to notify after those."""
+        """The objects that wait for the queue's next commit, but allow it to be delayed briefly.
+
+        They are notified after the urgent ones in `waiting`.
+        """
         self.back = BackOfQueue()
-        """Requeued messages that wait behind the others. They count as ready, although the backing queue holds them."""
+        """Requeued messages that wait behind the others.
+
+        They count as ready, although the backing queue treats them as unacknowledged.
+        """
         self.dead_lettering = 0
-        """Number of messages held until their dead letters are durable."""
+        """Number of messages that are being dead-lettered.
+
+        Such a message stays in this queue until its dead letter is stored durably.
+        """
         self.dead_lettering_bytes = 0
         self.parked = 0
-        """Those of `dead_lettering` that are only on disk."""
+        """Number of messages that wait to be dead-lettered and are kept only on disk, not in memory."""
         self.overhead: float | None = None
-        """The average bytes of a message other than its body, once a limit on the size of bodies has needed it."""
+        """The estimated average size, in bytes, of the parts of a message other than its body.
+
+        It is measured only for a size limit that counts only bodies, and is None until then.
+        """
         self.uncommitted = 0
-        """Number of published messages that become ready with their commit."""
+        """Number of published messages that are not committed yet. They become deliverable once they are."""
         self.uncommitted_bytes = 0
         self.may_expire = len(backing) > 0 or spec.implementation != BUILT_IN
-        """False for as long as no message can have an expiry."""
+        """Whether the queue may contain a message with an expiry time. If False, it certainly has none."""
         self.defers_expiry = False
-        """True while a claim protects messages that may have got their expiry from a policy."""
+        """Whether the queue currently lets no messages expire.
+
+        A TTL from a policy does not apply while a reader has claimed exclusive use of the queue. Messages from before
+        the claim may already have an expiry time from that TTL, so expiry is suspended until they are gone.
+        """
 
     @property
     def now_ms(self) -> int:
@@ -83,17 +102,17 @@ class QueueCore:
 
     @property
     def message_bytes(self) -> int:
-        """Their size."""
+        """The total size in bytes of the messages in all states."""
         return self.uncommitted_bytes + self.backing.octets + self.backing.unacked_octets
 
     @property
     def ready(self) -> int:
-        """The number of messages that wait only for a consumer, or for the messages ahead of them."""
+        """The number of messages that are ready for delivery, including requeued ones at the back of the queue."""
         return len(self.backing) + self.back.count
 
     @property
     def ready_bytes(self) -> int:
-        """Their size."""
+        """The total size in bytes of the ready messages."""
         return self.backing.octets + self.back.size_bytes
 
     @property
@@ -117,19 +136,22 @@ class QueueCore:
         self.request_lazy_commit(SETTLEMENT_SECONDS)
 
     def take_waiters(self) -> list[CommitWaiter]:
-        """Remove and return all waiters, the urgent ones first."""
+        """Remove and return all objects that wait for the queue's next commit.
+
+        Those that allow the commit to be delayed come last.
+        """
         waiters = self.waiting + self.waiting_lazily
         self.waiting.clear()
         self.waiting_lazily.clear()
         return waiters
 
     def ack(self, spans: Sequence[Span]) -> None:
-        """Remove held messages."""
+        """Acknowledge messages that were taken from the queue, which removes them."""
         self.backing.ack(spans)
         self.request_lazy_commit()
 
     def begin_dead_lettering(self, runs: Sequence[Run]) -> None:
-        """Count held messages as awaiting dead-lettering."""
+        """Count messages that were taken from the queue as awaiting dead-lettering."""
         self.dead_lettering += total(runs)
         self.dead_lettering_bytes += sum(run.size_bytes for run in runs)
 

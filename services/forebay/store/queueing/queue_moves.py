@@ -1,4 +1,4 @@
-"""One queue's part in moves: as their target, and as their source."""
+"""One queue's part in atomic transfers of messages between queues (moves), as their target and as their source."""
 
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -15,7 +15,10 @@ from forebay.store.queueing.queue_core import QueueCore
 
 
 class QueueMoves:
-    """`indexes` has the index of each priority level of a logged queue."""
+    """Lets one queue take part in atomic transfers of messages between queues (moves), as source or target.
+
+    If the queue uses the write-ahead log, `indexes` has its index for each priority level.
+    """
 
     __slots__ = ("_core", "_followers", "_indexes", "_queue", "all")
 
@@ -28,14 +31,17 @@ class QueueMoves:
         followers: Followers | None,
     ) -> None:
         self.all = moves
-        """The moves of the whole store."""
+        """The Store-wide collection of atomic message transfers between queues that are not committed yet."""
         self._queue = queue
         self._core = core
         self._indexes = indexes
         self._followers = followers
 
     def receive(self, move: Move, waiter: CommitWaiter) -> None:
-        """Notify a waiter once the messages that have just entered the queue are committed."""
+        """Add the queue's new messages to the atomic transfer `move`, and notify `waiter` of their commit.
+
+        A durable queue that does not use the write-ahead log makes the transfer non-atomic.
+        """
         core = self._core
         if self._queue.logged:
             move.add_target(self._queue, self._indexes[0])
@@ -47,7 +53,7 @@ class QueueMoves:
         core.wait(waiter)
 
     def remove(self, move: Move, spans: Sequence[Span], on_removed: Callable[[], None] | None = None) -> None:
-        """Remove held messages with a move. They stay held until it is committed."""
+        """Remove messages as part of the atomic transfer `move`. They stay unacknowledged until it is committed."""
         move.sources[self._queue] = None
         if self._queue.logged:
             for span in spans:
@@ -74,7 +80,10 @@ class QueueMoves:
             on_removed()
 
     def take_tied(self) -> Batch | None:
-        """Take the changes of a queue that has crashed, if a move needs them."""
+        """Return a crashed queue's unwritten changes if a pending transfer between queues needs them, or else None.
+
+        The transfer is atomic, so the messages that it has added to this queue must still be committed with it.
+        """
         if not (self._indexes and self._indexes[0].tied):
             return None
         taken = tuple(index.take() or JournalPosition(0) for index in self._indexes)

@@ -1,10 +1,12 @@
 """Supervises one queue: opens it, runs it, and restarts it after a crash without affecting other queues.
 
-- While the queue is not running, its messages are refused, and calls raise `UnavailableError`, so that clients retry.
-- After a crash, consumers and unconfirmed publishers get an error. Pending changes are written if possible, and the
-  queue recovers from its files, so it keeps what it had durably confirmed.
-- A detach first waits for the calls in progress and for a last commit, so that every publisher gets its outcomes.
-- `get`, `purge` and `commit_positions` return only when their removal is durable, or a crash could undo it.
+- While the queue is not running, messages for it are refused and calls raise `UnavailableError`, so that clients retry.
+- After a crash, the consumers and the publishers that await a confirm get an error. Pending changes are written if
+  possible. The queue then recovers from its files, so it keeps the messages that it had confirmed as durable.
+- Before `detach` closes the queue, it waits for the calls in progress and for a last commit. Every publisher thus
+  learns the result of its messages.
+- `get`, `purge` and `commit_positions` return only when the removal of their messages is durable. Otherwise a crash
+  could bring the messages back.
 """
 
 import asyncio
@@ -55,9 +57,10 @@ RETRY_SECONDS = 1.0
 
 
 class _CrashGuard:
-    """Provides a running queue to a block, and passes an unexpected exception to `crash`, whose result it raises.
+    """Context manager that yields a running queue, and marks the queue as crashed on an unexpected exception.
 
-    Each message passes several guards, and a generator-based context manager would cost three times as much.
+    It passes the exception to the callback `crash`, and raises the error that this returns. It is a class for speed.
+    Each message passes through it several times, and a generator-based context manager would cost three times as much.
     """
 
     __slots__ = ("_crash", "_live")
@@ -75,7 +78,10 @@ class _CrashGuard:
 
 
 class QueueProcess:
-    """One StoreQueue. Its methods raise `UnavailableError` while it is not running.
+    """Supervises one queue, and passes calls on to it.
+
+    Calls that need the running queue raise `UnavailableError` while it is not running. `admit` and `enter` refuse the
+    messages instead, and `status` works in every state.
 
     An unexpected exception in any call crashes only this queue. Its consumers and publishers are notified, and it
     restarts after a back-off.
@@ -92,22 +98,26 @@ class QueueProcess:
         on_started: "Callable[[QueueProcess, LiveQueue], None]",
         start_gate: asyncio.Event | None = None,
     ) -> None:
-        """`on_started` is called at each start, before the queue serves.
+        """Create the supervisor of one queue.
 
-        With a `start_gate`, the queue runs only after that event, so that all references are recounted first.
+        `on_started` is called at each start, before the queue serves clients. If `start_gate` is given, the queue runs
+        only once that event is set. This lets the Store first recount all queues' references to stored message bodies.
         """
         self.spec = spec
         self.live: LiveQueue | None = None
-        """None while the queue is not running."""
+        """The running queue, or None while it is not running."""
         self.counters = queue_status.QueueCounters()
         self.missing = 0
-        """Messages whose bodies were missing at the start. The queue itself notices only when it reads them."""
+        """Number of messages whose bodies were found to be missing when the Store started.
+
+        It is tracked here because the running queue detects a missing body only when it reads that message.
+        """
         self.opened = Flag()
-        """Set after the first attempt to open the queue."""
+        """Flag that is set after the first attempt to open the queue."""
         self.ready = Flag()
-        """Set once the queue is running or its first start has failed."""
+        """Flag that is set once the queue is running or its first start has failed."""
         self.reason = ""
-        """The error of the last crash; empty while running."""
+        """A description of the error with which the queue last crashed; empty while the queue is running."""
         self._environment = environment
         self._committer = committer
         self._links = links
@@ -117,11 +127,15 @@ class QueueProcess:
         self._followers = followers
         self._task: asyncio.Task[None] | None = None
         self._restarting = asyncio.Lock()
-        """Held while files are opened, or closed after a crash. Cancelling that would leave a thread writing them."""
+        """Lock that is held while the queue's files are being opened, or closed after a crash.
+
+        It keeps the queue's task from being cancelled during that work, which would leave a thread writing to the
+        files.
+        """
         self._calls: set[asyncio.Future[None]] = set()
         """One future for each unary call in progress."""
         self._last_total = 0, 0
-        """The number and size of its messages when it stopped running."""
+        """The number and size of the queue's messages when it stopped running."""
         self.backing: BackingQueue | None = None
 
     def start(self, tasks: Supervisor) -> None:
@@ -169,7 +183,10 @@ class QueueProcess:
             await self._shut_down(live)
 
     async def _shut_down(self, live: LiveQueue) -> None:
-        """Fail all consumers and waiters and, after a crash, close the files."""
+        """Stop serving the queue, and send an error to its consumers and to everyone who waits for a commit.
+
+        After a crash, also close the queue's files.
+        """
         self._stop_serving()
         problem = f"queue {self.spec.name} crashed ({self.reason}): try again"
         error = UnavailableError(problem, reason="QUEUE_CRASHED", retry_after=RETRY_SECONDS)
@@ -181,16 +198,19 @@ class QueueProcess:
                 await self._flush_and_close(live)
 
     def _stop_serving(self) -> None:
-        """Keep the total, because a crashed queue that looks empty would make an autoscaler stop its workers."""
+        """Mark the queue as not running, and remember its last message count and size for its status.
+
+        If a crashed queue were reported as empty, an autoscaler would stop its consumers.
+        """
         live, self.live = self.live, None
         if live:
             with suppress(ValueError):  # A negative length, which may have caused the crash.
                 self._last_total = max(live.core.messages, 0), max(live.core.message_bytes, 0)
 
     async def _flush_and_close(self, live: LiveQueue) -> None:
-        """After a crash or a detach, write the pending changes if possible and close the files.
+        """Write the queue's pending changes if possible, and close its files, after it has crashed or was stopped.
 
-        Contents are committed first, as always, so that the index never refers to a missing body.
+        Message bodies are committed before the index is written, so that the index never refers to a missing body.
         """
         await self._committer.wait_for_checkpoint(live)
         await self._links.moves.wait_for(live)  # They write to its index.
@@ -226,7 +246,10 @@ class QueueProcess:
                 log.warning("a queue could not be closed", queue=self.spec.name, problem=describe_error(error))
 
     async def detach(self) -> None:
-        """Stop serving and close the files, which stay on disk. The hub routes nothing here any more."""
+        """Stop the queue after a last commit, and close its files without deleting them.
+
+        The hub must already have stopped routing messages to it.
+        """
         self._dismiss_consumers()
         if self._calls:
             await asyncio.wait(self._calls)
@@ -250,7 +273,10 @@ class QueueProcess:
         (log.debug if self.spec.temporary else log.info)("queue detached", queue=self.spec.name)
 
     def _dismiss_consumers(self) -> None:
-        """End all consumers because the queue's name is gone; their unacknowledged messages return."""
+        """Disconnect all consumers with a not-found error, because the queue no longer has the name that they used.
+
+        Their unacknowledged messages are requeued.
+        """
         with suppress(UnavailableError), self.running() as live:
             live.dispatcher.dismiss_all(not_found(self.spec.name))
 
@@ -272,13 +298,19 @@ class QueueProcess:
                 live.change(spec)
 
     def bindings_changed(self) -> None:
-        """See `PublisherSequences.interrupt`."""
+        """Tell the queue that its bindings have changed, which matters for deduplication.
+
+        The queue may now get messages of a named publisher that did not reach it before.
+        """
         if self.live:
             self.live.deduplication.interrupt()
 
     # Publishing
     def admit(self, incoming: IncomingBatch, positions: Sequence[int]) -> Admission:
-        """See `LiveQueue.admit`."""
+        """Decide which messages of a published batch the queue accepts, refuses or treats as duplicates.
+
+        No message is enqueued yet. All are refused unless the queue is running.
+        """
         live = self.live
         if live and not live.failed:
             try:
@@ -288,7 +320,10 @@ class QueueProcess:
         return Admission((), refused=positions, reason=self._unavailable().message, broken=True)
 
     def enter(self, arrivals: Arrivals, admitted: Admission, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
-        """Enqueue the messages just admitted. After a crash they are recorded in `confirm` as refused."""
+        """Enqueue the messages of a batch that `admit` has just accepted.
+
+        If the queue has crashed, record them in `confirm` as refused.
+        """
         live = self.live
         if live and not (live.failed or admitted.broken):
             try:
@@ -301,7 +336,7 @@ class QueueProcess:
         return confirm.broken.update(lost)
 
     def record_sequences(self, admitted: Admission, incoming: IncomingBatch, origin_first: int) -> None:
-        """See `LiveQueue.record_sequences`."""
+        """Record the publishers' sequence numbers of admitted messages, for deduplication."""
         live = self.live
         if live and not live.failed:
             try:
@@ -322,7 +357,10 @@ class QueueProcess:
             live.core.wake()
 
     def want(self, consumer: Consumer) -> None:
-        """Ask for a consumer's next batch. The consumer learns of a crash through its `failure`."""
+        """Tell the queue that a consumer is ready for its next batch of messages.
+
+        If the queue has crashed, the consumer finds the error in its `failure` attribute.
+        """
         live = self.live
         if live and not live.failed:
             try:
@@ -331,7 +369,10 @@ class QueueProcess:
                 self._crash(live, error)
 
     def settle(self, consumer: Consumer, settlements: Iterable[Settlement]) -> None:
-        """Apply settlements in order, and dispatch. Raises `UnknownDeliveryError` at one that is not outstanding."""
+        """Apply a consumer's acknowledgements, rejections and requeues in order, then deliver more.
+
+        Raises `UnknownDeliveryError` at the first one that names a delivery which is not outstanding.
+        """
         with self.running() as live:
             try:
                 for settlement in settlements:
@@ -342,36 +383,36 @@ class QueueProcess:
                 live.dispatcher.serve_settled()
 
     def report_acknowledgements(self, consumer: Consumer) -> None:
-        """See `DeliveryDispatcher.report_acknowledgements`."""
+        """After the next commit, report the acknowledgements so far of a consumer that turned automatic reports off."""
         with self.running() as live:
             live.dispatcher.report_acknowledgements(consumer)
 
     def cancel(self, consumer: Consumer) -> None:
-        """See `DeliveryDispatcher.cancel`."""
+        """Stop delivering to a consumer, which may still settle what it holds."""
         with self.running() as live:
             live.use()
             live.dispatcher.cancel(consumer)
 
     def leave(self, consumer: Consumer, last_seen: int | None = None) -> None:
-        """See `DeliveryDispatcher.leave`."""
+        """Remove a consumer and requeue its unsettled deliveries. `last_seen` is as in ConsumeRequest."""
         with self.running() as live:
             live.dispatcher.leave(consumer, last_seen)
             live.use()
 
     def serialize(self, runs: Sequence[Run], first: int, credit_bytes: int, *, with_expiry: bool = False) -> bytes:
-        """See `deliveries`."""
+        """Return a serialized Consume response with these messages, whose delivery numbers start at `first`."""
         with self.running() as live:
             core = live.core
             now_ms = core.now_ms if with_expiry and core.may_expire else None
             return deliveries(runs, first, core.backing.position, credit_bytes, now_ms)
 
     def use(self) -> None:
-        """Restart the time after which an unused queue expires."""
+        """Mark the queue as used, which restarts the idle period after which it expires."""
         with self.running() as live:
             live.use()
 
     async def flush_settlements(self) -> None:
-        """Wait until the settlements so far are durable."""
+        """Wait until the consumers' acknowledgements and rejections so far are durable."""
         if self.live:
             await self.live.committed(removals_only=True)
 
@@ -390,14 +431,17 @@ class QueueProcess:
             return response
 
     async def deliver_one(self, holder: Consumer) -> None:
-        """See `DeliveryDispatcher.deliver_one`."""
+        """Deliver the first available message, if any, to a client that polls, as with AMQP `basic.get`.
+
+        `holder` represents that client. It need not be subscribed to the queue.
+        """
         async with self._reading_call(1) as live:
             live.claim.check_unclaimed()
             live.use()
             await live.dispatcher.deliver_one(holder)
 
     async def catch_up(self) -> None:
-        """Wait until the messages published so far are ready, unless they wait for disk space."""
+        """Wait until the messages published so far are ready for delivery, except those that wait for disk space."""
         if self.live and self.live.core.uncommitted:
             with self._call() as live:
                 await live.committed(removals_only=True)
@@ -420,17 +464,23 @@ class QueueProcess:
             return removed
 
     async def truncate(self, max_bytes: int) -> None:
-        """See `Shedder.truncate`."""
+        """Drop the oldest messages until the ready ones have at most `max_bytes`."""
         with self._call() as live:
             await live.shedder.truncate(max_bytes)
 
     async def shed(self, size: Callable[[], int], source_of: SourceOf) -> None:
-        """See `Shedder.shed`."""
+        """Free disk space by dropping about `size()` bytes of messages.
+
+        `source_of` groups the messages by their source, and the sources with the most bytes lose their oldest messages.
+        """
         with self._call() as live:
             await live.shedder.shed(size, source_of)
 
     async def resend(self, count: int, send: Resend) -> pb.ResendResponse:
-        """See `resending.resend`; the result is durable on return."""
+        """Try again to send up to `count` of this queue's oldest messages to their dead-letter targets.
+
+        It is meant for a queue that keeps undeliverable dead letters. The result is durable on return.
+        """
         async with self._reading_call(count) as live:
             response = await live.resend(count, send)
             await live.committed(removals_only=True)
@@ -438,11 +488,17 @@ class QueueProcess:
 
     @property
     def claiming_user(self) -> str | None:
-        """See `QueueClaim.user`."""
+        """The user who has claimed the sole right to consume the queue.
+
+        It is "" for an unrestricted client, and None if the queue is unclaimed or the user is unknown.
+        """
         return self.live.claim.user if self.live else None
 
     async def claim(self, owner: str, user: str = "") -> int:
-        """Claim the queue and return the token; the claim is durable on return."""
+        """Give a reader the sole right to consume the queue, and return the token of that claim.
+
+        Others can still read by position without removing messages. The claim is durable on return.
+        """
         earlier_calls = set(self._calls)
         with self._call() as live:
             live.dispatcher.check_unordered(ordering_keys.CLAIM)
@@ -463,7 +519,10 @@ class QueueProcess:
             return token
 
     async def release(self) -> str:
-        """End the claim and return its owner; the release is durable on return."""
+        """End a reader's exclusive claim on the queue, and return the reader's name.
+
+        The release is durable on return.
+        """
         with self._call() as live:
             owner = live.claim.release()
             live.use()
@@ -472,7 +531,10 @@ class QueueProcess:
             return owner
 
     async def positions(self, request: pb.GetPositionsRequest) -> pb.GetPositionsResponse:
-        """Return the positions of the messages published so far, once they are durable."""
+        """Wait until the messages published so far are durable, and return their range of queue positions.
+
+        A position is a message's offset, by which readers such as Spark fetch it.
+        """
         with self._call() as live:
             offer = live.claim.offer(request)
             if request.observe:
@@ -489,32 +551,46 @@ class QueueProcess:
             return response
 
     async def _unfenced(self) -> None:
-        """Hold back a response that needs no commit, while it may omit messages that a mirror can read."""
+        """Wait for as long as this replica's data is damaged and a mirror may have an intact copy.
+
+        Call it before a response that needs no commit. The response could otherwise omit messages that the mirror still
+        has.
+        """
         if self._followers:
             await self._followers.unfenced()
 
     async def last_number(self, publisher: bytes) -> int | None:
-        """Return the highest number accepted from a publisher, once it is durable, or None."""
+        """Return the highest sequence number accepted from a publisher, once it is durable, or None."""
         with self._call() as live:
             if (number := live.deduplication.highest(publisher)) is not None:
                 await live.committed()
             return number
 
     async def commit_positions(self, token: int, positions: Sequence[int], incarnation: str = "") -> int:
-        """Remove the messages before these positions and return their number; the removal is durable on return."""
+        """Remove the messages that a reader has processed, and return their number.
+
+        `positions` has, for each priority level, the queue position before which to remove them. `token` comes from
+        `claim`. The removal is durable on return.
+        """
         with self._call() as live:
             removed = await live.claim.commit(token, positions, incarnation)
             await live.committed(removals_only=True)
             return removed
 
     def inspect(self) -> StoredQueue:
-        """Return what the queue holds."""
+        """Return the number and size of the queue's ready and unacknowledged messages.
+
+        The result also says whether a reader has the sole right to consume the queue.
+        """
         with self.running() as live:
             return StoredQueue.of([live.core.backing], self.spec.max_priority)
 
     @contextmanager
     def _call(self) -> Iterator[LiveQueue]:
-        """Guard a call that awaits, and make `detach` wait for it."""
+        """Context manager that gives an asynchronous operation access to the running queue.
+
+        `detach` does not close the queue until the `with` block has ended.
+        """
         finished = asyncio.get_running_loop().create_future()
         self._calls.add(finished)
         try:
@@ -526,7 +602,10 @@ class QueueProcess:
 
     @asynccontextmanager
     async def _reading_call(self, count: int) -> AsyncIterator[LiveQueue]:
-        """Like `_call`, within the budget for deliveries, for a call that returns up to `count` messages."""
+        """Context manager that reserves memory for reading up to `count` messages, and yields the running queue.
+
+        It waits until that memory is available. While the block runs, `detach` does not close the queue.
+        """
         with self.running() as live:
             backing = live.core.backing
             average = backing.octets // max(len(backing), 1)
@@ -577,7 +656,7 @@ class QueueProcess:
 
     @property
     def ready_bytes(self) -> int:
-        """Their size."""
+        """The total size in bytes of the ready messages; 0 unless the queue runs."""
         return self.live.core.ready_bytes if self.live else 0
 
     @property

@@ -42,7 +42,7 @@ class QueueCounters:
 
 
 def fill_head_time(status: pb.QueueStatus, head: Run | None) -> None:
-    """Set the time of the first message in a status, if that is in memory."""
+    """Set `status.head_time` to the arrival time of the queue's first message, if that is in memory."""
     if head and head.contents:
         status.head_time.FromMilliseconds(pb.Message.FromString(head.contents[0]).taken_ms)
 

@@ -1,4 +1,7 @@
-"""Drops messages of a queue for lack of disk space, so that those of a small source outlast the flood of another."""
+"""Drops messages from a queue to free disk space, starting with the sources that have the most.
+
+A flood of messages from one source therefore does not displace the few messages of another.
+"""
 
 import asyncio
 from collections import Counter
@@ -14,7 +17,7 @@ from forebay.store.queueing.queue_core import QueueCore
 
 PAGE_MESSAGES = 4000
 MAX_SOURCES = 10_000
-"""Further sources count as one, which bounds the memory."""
+"""Maximum number of message sources tracked separately. Further ones count as one, which bounds the memory."""
 
 SourceOf = Callable[[pb.Message], str]
 
@@ -26,9 +29,11 @@ class _Entry(NamedTuple):
 
 
 class Shedder:
-    """Removes messages from anywhere in a queue without priorities. `discard` receives them, held.
+    """Drops messages from any position in a queue without priorities, to free disk space.
 
-    It reads each message once to learn its source, and starts over when anything else has removed messages.
+    It groups the messages by source, such as the queue that a dead letter came from, and reads each message once to
+    find its source. If anything else removes messages, it must read them all again. The dropped messages are passed to
+    the `discard` callback.
     """
 
     def __init__(self, core: QueueCore, discard: Callable[[Sequence[Run]], None]) -> None:
@@ -37,12 +42,15 @@ class Shedder:
         self._discard = discard
         self._sizes = Counter[str]()
         self._starts: dict[str, int] = {}
-        """For each source, a sequence number before which it has no message."""
+        """For each source of messages, the sequence number at which to start looking for its oldest message.
+
+        The queue has no earlier message from that source.
+        """
         self._counted_to = 0
         self._known_head: int | None = None
 
     async def truncate(self, max_bytes: int) -> None:
-        """Drop the oldest messages until the ready ones have at most this size."""
+        """Drop the oldest messages until the ready messages total at most `max_bytes`."""
         backing = self._core.backing
         while backing.octets > max_bytes:
             if runs := backing.drop(1):
@@ -51,7 +59,11 @@ class Shedder:
                 await backing.warm_victims()
 
     async def shed(self, size: Callable[[], int], source_of: SourceOf) -> None:
-        """Drop about `size` bytes: the oldest messages of the largest sources, which thereby approach one size."""
+        """Free disk space by dropping about `size()` bytes of messages.
+
+        `source_of` groups the messages by their source. The sources with the most bytes lose their oldest messages,
+        until they are all cut down to about the same size.
+        """
         backing = self._core.backing
         if self._head == self._known_head:
             await self._count(source_of)
@@ -107,7 +119,10 @@ class Shedder:
                 self._core.grew(0)  # The next measurement must see the new size, or it would drop as much again.
 
     async def _read(self, position: int, source_of: SourceOf) -> tuple[list[_Entry], int | None]:
-        """Return a page of messages, and the position of the next one."""
+        """Read a page of messages from `position`, and return the sequence number, size and source of each.
+
+        Also return the position of the next page, or None if there is none.
+        """
         budget = self._core.deliveries
         await asyncio.sleep(0)  # Messages in memory are read without waiting.
         with budget.holder() as holder:
@@ -122,7 +137,10 @@ class Shedder:
 
 
 def common_cap(sizes: Iterable[int], excess: int) -> int:
-    """Return the highest size to which the larger ones can be cut so that together they lose `excess`, or else 0."""
+    """Return the highest cap such that cutting all larger `sizes` down to it removes at least `excess`.
+
+    For example, the sizes 10, 6 and 1 with an excess of 6 give a cap of 5. Returns 0 if no cap removes enough.
+    """
     descending = sorted(sizes, reverse=True)
     above = 0
     for count, size in enumerate(descending, 1):

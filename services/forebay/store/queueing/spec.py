@@ -1,4 +1,4 @@
-"""The settings of a queue, in the form that its process uses."""
+"""Defines `QueueSpec`, the effective settings with which the Store runs a queue."""
 
 from dataclasses import dataclass, field
 from math import inf
@@ -10,7 +10,11 @@ from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Binding
 
 Overflow = Literal["drop-head", "reject-publish", "reject-publish-dead-letter"]
 FRONT_REDELIVERIES = 20
-"""RabbitMQ 4 keeps the order of a quorum queue for this many redeliveries by default, and then drops the message."""
+"""Number of times that a quorum queue requeues a message at the front before it sends it to the back.
+
+It applies only to some queues without a delivery limit; see `QueueSpec.front_redeliveries`. By default, RabbitMQ 4
+keeps the order for this many redeliveries, and then drops the message.
+"""
 
 
 @dataclass(frozen=True)
@@ -20,14 +24,17 @@ class QueueSpec:
     name: str
     """The qualified name."""
     uid: str
-    """Unique ID. A new queue with the same name has a different one."""
+    """The queue's unique ID. A queue that is deleted and created again under the same name gets a new one."""
     resource_uid: str = ""
-    """UID of the StoreQueue, if it differs from `uid`, which names the data."""
+    """The Kubernetes UID of the queue's StoreQueue resource, if it differs from `uid`; otherwise empty.
+
+    `uid` identifies the queue's data on disk.
+    """
     durable: bool = True
     bindings: tuple[str, ...] = ()
     """Address patterns: `*` matches one word and `#` zero or more."""
     ttl_ms: int | None = None
-    """None for no limit; 0 to deliver immediately or not at all."""
+    """The queue's message TTL in milliseconds. It is None for no limit, and 0 to deliver immediately or not at all."""
     expires_ms: int | None = None
     """Idle time after which the queue is emptied; None for never."""
     max_length: int | None = None
@@ -36,11 +43,11 @@ class QueueSpec:
     """Maximum total size; None for no limit."""
     overflow: Overflow = "drop-head"
     count_unacked: bool = False
-    """Whether unacknowledged messages count toward the limits."""
+    """Whether unacknowledged messages count toward the queue's length and size limits."""
     max_priority: int = 0
     delivery_limit: int = 0
     lifts_delivery_limit: bool = False
-    """Whether its argument or a policy sets the delivery limit to -1."""
+    """Whether a queue argument or a policy turns the delivery limit off explicitly, by setting it to -1."""
     single_active_consumer: bool = False
     implementation: str = "variable"
     """Name of the backing queue implementation."""
@@ -53,43 +60,61 @@ class QueueSpec:
     exchange_bindings: tuple[Binding, ...] = ()
     dead_letter_exchange: str | None = None
     dead_letter_key: str | None = None
-    """Routing key on that exchange; None to keep the message's own."""
+    """Routing key of the dead letters; None to keep each message's own."""
     dead_letter_strategy: Literal["at-most-once", "at-least-once"] | None = None
-    """None for the default of its kind; see `retains_dead_letters`."""
+    """The dead-letter strategy, or None for the default of the queue's kind; see `retains_dead_letters`."""
     requeue_delay_ms: int = 0
-    """Delay after an explicit requeue. Unlike the redelivery delay, it is stored."""
+    """Milliseconds before a message that a consumer explicitly requeues is delivered again.
+
+    Unlike a redelivery delay, this delay is recorded on disk for each message, so it survives a restart.
+    """
     ordering_key: str = ""
-    """`address`, or `header:` and a name; empty if messages have no key. See `setting_values.OrderingKey`."""
+    """The source of the ordering key: `address`, or `header:` and a name.
+
+    It is empty if messages have no key; see `setting_values.OrderingKey`.
+    """
     deduplication_window_ms: int = 0
-    """Time for which the ID of a message makes another one a duplicate."""
+    """Milliseconds for which the queue remembers a message ID, and treats messages with that ID as duplicates."""
     always_persistent: bool = False
-    """Whether it stores transient messages durably too."""
+    """Whether the queue stores transient messages durably too."""
     temporary: bool = False
-    """Whether it has no directory, and commits apart from the other queues."""
+    """Whether the queue is temporary: it has no data directory, and is not part of the other queues' commits."""
     internal: bool = False
-    """Whether the Store itself owns it."""
+    """Whether the Store itself owns the queue."""
     delays: bool = False
-    """Whether it holds each message for its `delay_ms`, and then routes it."""
+    """Whether this is the Store's queue of delayed messages.
+
+    It keeps each message for the message's `delay_ms`, and then routes it to its target queues.
+    """
     sets_aside: bool = False
-    """Whether it keeps the dead letters that no target took."""
+    """Whether the queue keeps the dead letters that no target took."""
     stated: dict[str, Any] = field(default_factory=dict, hash=False)
-    """What its own arguments or fields state, by attribute. The attributes include policies and defaults."""
+    """The settings that the queue's declaration or StoreQueue gives explicitly, by `QueueSpec` attribute name.
+
+    Values that come from policies or defaults are not included.
+    """
     declared: bool = False
-    """Whether a client has created it."""
+    """Whether a client has declared the queue. It is false for a StoreQueue and for the Store's own queues."""
     keeps_former_rules: bool = False
-    """Whether it was declared before release 0.5.0."""
+    """Whether a client declared the queue before release 0.5.0.
+
+    Such a queue keeps behaving as it did then; `rules` has the differences.
+    """
     delete_after_ms: int | None = None
     """Idle time after which a declared queue is deleted; None for never."""
     policy: str = ""
     operator_policy: str = ""
     inherits: bool = False
-    """Whether a policy or a default of the Store applies to it."""
+    """Whether the queue gets settings from a policy or from the Store's queue defaults."""
     while_claimed: dict[str, Any] = field(default_factory=dict, hash=False)
-    """The attributes that differ while it is claimed, because a policy's value would remove messages."""
+    """The settings that are overridden while a reader has claimed exclusive use of the queue, by attribute name.
+
+    They replace values from a policy, such as a TTL, that would drop messages before the reader has read them.
+    """
     high_priority: int = 0
-    """If not 0, the queue has two levels, and this is the lowest message priority of the upper one."""
+    """The lowest message priority that counts as high in a queue with two levels; 0 for any other queue."""
     rules: QueueRules = field(init=False, repr=False, compare=False)
-    """The behavior of its kind, which follows from `declared`, `always_persistent` and `keeps_former_rules`."""
+    """The behavior of the queue's kind, which follows from `declared`, `always_persistent` and `keeps_former_rules`."""
 
     def __post_init__(self) -> None:
         rules = choose_rules(declared=self.declared, quorum=self.always_persistent, former=self.keeps_former_rules)
@@ -97,14 +122,17 @@ class QueueSpec:
 
     @property
     def level_order(self) -> LevelOrder:
-        """The order of its priority levels."""
+        """The rule that chooses the priority level to deliver or drop from next."""
         if self.rules.drops_lowest_priority:
             return LevelOrder.DROP_LOWEST
         return LevelOrder.QUORUM if self.high_priority else LevelOrder.CLASSIC
 
     @property
     def front_redeliveries(self) -> float:
-        """How often a requeued message returns to the front, before it goes behind the ready messages."""
+        """How many times a requeued message returns to the front of the queue before it goes to the back.
+
+        It is infinite if requeued messages always return to the front.
+        """
         asks_for_order = self.ordering_key or self.single_active_consumer
         if self.delivery_limit or asks_for_order or not self.rules.sends_requeued_back:
             return inf
@@ -115,31 +143,41 @@ class QueueSpec:
 
     @property
     def dead_letter_target(self) -> tuple[str | None, str | None]:
-        """The exchange and routing key of its dead letters."""
+        """The exchange and routing key of the queue's dead letters."""
         return self.dead_letter_exchange, self.dead_letter_key
 
     @property
     def retains_dead_letters(self) -> bool:
-        """Whether its dead letters wait until all targets take them. If not, each target gets them independently."""
+        """Whether the queue keeps each dead letter until all of its target queues accept it (at-least-once).
+
+        If false, a refusal by one target queue does not keep the dead letter from the others.
+        """
         strategy = self.dead_letter_strategy
         return strategy == "at-least-once" if strategy else self.rules.retains_dead_letters
 
     @property
     def has_own_dead_letter_target(self) -> bool:
-        """Whether it has a target that does not come from a policy."""
+        """Whether the queue has a dead-letter target that does not come from a policy."""
         return "dead_letter_exchange" in self.stated if self.inherits else self.has_dead_letter_target
 
     @property
     def has_dead_letter_address(self) -> bool:
-        """Whether all dead letters go to one address, so that they name no exchange and keep their order."""
+        """Whether all dead letters go to the built-in topic exchange with one fixed routing key.
+
+        Such dead letters need not name an exchange. They all have the same targets, so they keep their order, unless an
+        exchange further along their route examines the rest of the message.
+        """
         return self.dead_letter_exchange == TOPIC_EXCHANGE and bool(self.dead_letter_key)
 
     @property
     def routes_letters(self) -> bool:
-        """Whether each message that it forwards can have other targets."""
+        """Whether different dead letters of this queue can go to different target queues.
+
+        That is so if it has a dead-letter target, unless that is a fixed routing key on the built-in topic exchange.
+        """
         return self.has_dead_letter_target and not self.has_dead_letter_address
 
     @property
     def has_dead_letter_target(self) -> bool:
-        """Whether it forwards the messages that it would otherwise discard."""
+        """Whether the queue forwards the messages that it would otherwise discard."""
         return self.delays or self.dead_letter_exchange is not None

@@ -21,7 +21,7 @@ class StoreSnapshot:
     """Number of messages that await their confirm."""
     disk_free: int
     disk_limit: int
-    """Free space below which the disk alarm is raised."""
+    """The free disk space, in bytes, below which the disk alarm is raised."""
     memory: int
     """Memory used by messages."""
     memory_limit: int
@@ -30,11 +30,14 @@ class StoreSnapshot:
     resident: int = 0
     """Resident memory of the process."""
     resident_limit: int = 0
-    """Limit of `resident`; 0 if other services share the process."""
+    """The limit in bytes on the process's resident memory; 0 if other services share the process."""
     publisher_bytes: int = 0
     """Memory of the deduplication state."""
     publishers_forgotten: int = 0
     indexes: Usage = Usage()  # noqa: RUF009 - it is immutable
-    """The totals of all queue indexes, including those of detached queues."""
+    """The disk space and memory that the indexes of all queues use.
+
+    It includes queues that are still on disk but no longer configured.
+    """
     reserve: int = 0
-    """Disk space that is set aside for draining a full volume."""
+    """Bytes of disk space kept in reserve, so that messages can still be consumed when the volume is full."""

@@ -9,11 +9,14 @@ from forebay.runtime.clock import Clock
 SLACK = 0.001
 """Seconds by which the timer may fire late, to avoid rescheduling for a barely earlier deadline."""
 MAX_DELAY = 60.0
-"""The timer fires after this many seconds at most, because the wall clock may have been changed."""
+"""Maximum seconds for which the timer is set, even if its deadline is later.
+
+A deadline may be based on the wall clock, and has to be recomputed in case that clock was changed.
+"""
 
 
 class Timer:
-    """Calls `callback` at or before the earliest deadline. It must then be set again."""
+    """Calls `callback` by the earliest deadline, or up to `SLACK` seconds after it. It must then be set again."""
 
     def __init__(self, clock: Clock, callback: Callable[[], None]) -> None:
         self._clock = clock

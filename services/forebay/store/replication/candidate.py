@@ -1,4 +1,4 @@
-"""Watches the Lease, and runs an election when it is free."""
+"""Watches the Store's Kubernetes Lease, and runs an election for a new primary when no pod holds it."""
 
 import asyncio
 from collections.abc import Collection, Sequence
@@ -20,15 +20,25 @@ log = structlog.stdlib.get_logger(__name__)
 
 POLL_SECONDS = 0.5
 MEMBER_SECONDS = 1.0
-"""Timeout for an in-sync replica to report its status."""
+"""Timeout for an in-sync replica to report its status during an election."""
 NON_MEMBER_SECONDS = 0.25
-"""Status timeout for a pod that a failover does not need."""
+"""Seconds that an election waits for the status of a pod that is not an in-sync mirror.
+
+The wait is short, because a failover does not need that pod.
+"""
 AFTER_FAILURE_SECONDS = 5.0
-"""Status timeout for any pod after a failed election, or if the Lease lists no members."""
+"""Seconds that an election waits for the status of each pod after an earlier election has failed.
+
+It also applies if the Lease lists no in-sync replicas.
+"""
 
 
 class Candidate:
-    """Stands for election. `elected` returns once this pod holds the Lease and no other can confirm anything."""
+    """Runs this pod's attempts to be elected as the Store's primary.
+
+    The method `elected` returns once this pod holds the Kubernetes Lease, and no former primary can confirm publishes
+    any more.
+    """
 
     def __init__(self, cluster: Cluster, mirror: Mirror) -> None:
         self.peers: Collection[str] = ()
@@ -53,7 +63,10 @@ class Candidate:
                     await self._mirror.stream_ended.wait()
 
     async def promote(self, *, accept_data_loss: bool) -> pb.PromoteResponse:
-        """Become the primary although no pod is eligible, or only report what that may lose. Raises `ServiceError`."""
+        """Force this pod to become the primary when the election finds no eligible pod.
+
+        Without `accept_data_loss`, only report what data could be lost. Raises `ServiceError`.
+        """
         async with self._running:
             if self.won:  # the Lease is the primary's to read now: a read decides what its next write may replace
                 raise _has_primary()
@@ -93,7 +106,11 @@ class Candidate:
         return False
 
     def _vacant(self) -> bool:
-        """Whether there is no sign of a primary. One that has lost the API server still sends heartbeats."""
+        """Whether the Store seems to have no primary, so that an election may start.
+
+        An expired Lease does not prove that. A primary that cannot reach the Kubernetes API server still works, so its
+        heartbeats to this mirror must have stopped too.
+        """
         released = self._lease.record.epoch and not self._lease.record.holder
         duration = self._lease.duration
         # A primary relies on an answered heartbeat for this long; see `InSyncSet.leads`.
@@ -112,7 +129,7 @@ class Candidate:
         return election.decide(record or self._lease.record, replicas, [self._cluster.name, *self.peers])
 
     async def _survey(self, names: Collection[str], fence_epoch: int = 0) -> list[pb.ReplicaStatus]:
-        """Return the status of this replica, and of those others that answer in time."""
+        """Return the status of this pod's replica, and of each pod in `names` that answers in time."""
         others = await asyncio.gather(
             *(self._ask(name, fence_epoch) for name in sorted(names) if name != self._cluster.name)
         )
@@ -129,9 +146,13 @@ class Candidate:
     async def _take_over(
         self, decision: Decision, replicas: Sequence[pb.ReplicaStatus], *, forced: bool = False
     ) -> bool:
-        """Take the Lease, fence the replicas, decide again on what they hold now, and record the outcome."""
+        """Try to become the primary, and return whether that succeeded.
+
+        First acquire the Lease, and tell the replicas to reject changes from earlier primaries. Their data may have
+        changed until then, so check again that this pod is eligible. Finally, record the result.
+        """
         name, before = self._cluster.name, self._lease.record
-        epoch = 1 + max(before.epoch, *(each.state.epoch for each in replicas))
+        epoch = 1 + max(before.epoch, *(replica.state.epoch for replica in replicas))
         # Under the new epoch, the members of an outdated Lease would look current.
         evidence = before if decision.by_lease else LeaseState()
         if not await self._lease.write(evidence._replace(holder=name, epoch=epoch)):
@@ -139,7 +160,7 @@ class Candidate:
         self._mirror.accepting = False
         try:
             if await self._mirror.fence(epoch):
-                replicas = await self._survey([each.name for each in replicas], epoch)
+                replicas = await self._survey([replica.name for replica in replicas], epoch)
                 decision = self._decide(replicas, evidence)
                 if decision.problem if forced else name in decision.eligible:
                     new_identity = forced or (decision.damaged and self._lacks_unknown_messages(evidence))
@@ -153,7 +174,10 @@ class Candidate:
         return self.won
 
     def _lacks_unknown_messages(self, lease: LeaseState) -> bool:
-        """Return whether other replicas may hold messages that this damaged one cannot ask them for."""
+        """Return whether this damaged replica may have lost messages without knowing which ones.
+
+        Other replicas may still have those messages, but this one cannot ask for them.
+        """
         volume = self._mirror.volume
         return not volume.damage_is_located or (volume.state.suspect and len(lease.members) != 1)
 
@@ -172,7 +196,7 @@ class Candidate:
             volume.damage_is_located = True
             if decision.damaged:  # The damage stays pending until its messages are set aside.
                 await volume.save(damaged=False)
-        members = (name, *(each for each in decision.eligible if each != name))
+        members = (name, *(pod for pod in decision.eligible if pod != name))
         if not await self._lease.write(LeaseState(name, epoch, volume.state.cluster, members, decision.floor)):
             return False
         log.info("elected primary", epoch=epoch, cluster=volume.state.cluster, members=members)

@@ -15,22 +15,25 @@ from forebay.store.replication.lease import StoreLease
 
 REPLICATE = f"/{pb.DESCRIPTOR.services_by_name['MirrorService'].full_name}/Replicate"
 RELAY_OFFER = "forebay-relay-bin"
-"""Metadata key of GetReplica with which a pod requests, and receives, the relay port and key of another."""
+"""The gRPC metadata key with which a pod asks another how to relay client connections to it.
+
+It is sent with `GetReplica`. The answer has the other pod's relay port, and the key for authenticating there.
+"""
 
 
 @dataclass(frozen=True)
 class Cluster:
-    """The pods of a Store, as one of them sees them."""
+    """Gives one pod of a replicated Store its own name, the Lease, and connections to the other pods."""
 
     name: str
     """Name of this pod."""
     lease: StoreLease
     connect: Callable[[str], ClientChannel]
-    """Opens a channel to the named pod."""
+    """Function that opens a channel to the named pod."""
     address: Callable[[str], str]
-    """Returns the in-cluster client address of the named pod."""
+    """Function that returns the in-cluster client address of the named pod."""
     peers: Callable[[int], list[str]]
-    """Returns the names of the other pods, given the number of mirrors."""
+    """Function that returns the names of the other pods, given the number of mirrors."""
     certified: str
     """The certificate name that only this Store's pods have; empty without TLS."""
 
@@ -54,7 +57,10 @@ class Cluster:
         return None
 
     async def relay_offer(self, name: str, seconds: float) -> bytes:
-        """Return a pod's relay port and key; empty if it has none or does not answer within `seconds`."""
+        """Ask the pod `name` for the port and the secret key for relaying client connections to it.
+
+        Return empty bytes if it offers none, or does not answer within `seconds`.
+        """
         with suppress(AioRpcError), cancellable():
             async with self.stub(name) as stub:
                 call = stub.GetReplica(pb.GetReplicaRequest(), timeout=seconds, metadata=((RELAY_OFFER, b""),))
@@ -65,7 +71,7 @@ class Cluster:
 
 
 def _stub(channel: grpc.aio.Channel) -> MirrorServiceStub:
-    """Create a stub whose Replicate accepts serialized requests."""
+    """Create a gRPC stub for MirrorService whose `Replicate` method takes already serialized requests."""
     stub = MirrorServiceStub(channel)
     stub.Replicate = channel.stream_stream(REPLICATE, response_deserializer=pb.FollowResponse.FromString)
     return stub

@@ -1,4 +1,7 @@
-"""Describes what a replica holds, for a catch-up or a comparison. It uses only what the indexes have in memory."""
+"""Lists which messages a replica holds, so that a mirror can catch up or be checked against the primary.
+
+It reads nothing from disk.
+"""
 
 import struct
 from collections.abc import Iterable, Mapping, Sized
@@ -10,16 +13,22 @@ from forebay.store.backing.ranges import Ranges
 from forebay.store.replication.primary.changes import all_marks
 
 ALL = range((1 << 63) - 1)
-"""Includes every sequence number."""
+"""A range that includes every sequence number."""
 
 
 def of_level(index: LoggedIndex) -> pb.LevelInventory:
-    """Describe a priority level."""
+    """Summarize one priority level of a queue, so that replicas can compare their data.
+
+    The summary has the sequence numbers of the persistent messages, and a hash of the queue's named counters.
+    """
     return _describe(index.persistent_ranges(ALL), marks_digest(index.marks()))
 
 
 def of_window(index: LoggedIndex | None, window: pb.LevelWindow) -> pb.LevelInventory:
-    """Describe a part of a priority level. A missing level is like an empty one."""
+    """List the persistent messages that one priority level of a queue has in a range of sequence numbers.
+
+    `window` gives the range. If `index` is None, the level does not exist and is reported as empty.
+    """
     if index is None:
         return _describe((), values_digest({}))
     held = index.persistent_ranges(range(window.start, window.stop))
@@ -27,7 +36,11 @@ def of_window(index: LoggedIndex | None, window: pb.LevelWindow) -> pb.LevelInve
 
 
 def marks_of(index: LoggedIndex, window: pb.LevelWindow) -> dict[bytes, int]:
-    """Return the marks of a queue for its first window, and none for the others."""
+    """Return the named counters of a queue that must be compared between replicas along with `window`.
+
+    A queue is compared in slices (windows). Its counters belong to the first slice, so the result is empty for the
+    others.
+    """
     return {} if window.level or window.start else index.marks()
 
 
@@ -37,23 +50,33 @@ def _describe(held: Iterable[range], digest: bytes) -> pb.LevelInventory:
 
 
 def held_in(level: pb.LevelInventory) -> Ranges:
-    """Return the sequence numbers in an inventory."""
+    """Return the sequence numbers listed in a replica's description of one priority level."""
     return list(map(range, level.bounds[::2], level.bounds[1::2]))
 
 
 def marks_digest(marks: Mapping[bytes, int]) -> bytes:
-    """Return a digest of marks and their order, which decides which of them are evicted first."""
+    """Return a hash of a queue's named counters (marks), for comparing replicas.
+
+    The hash includes their order, because the order decides which counters are evicted first.
+    """
     return _digest(all_marks("", 0, marks).SerializeToString())
 
 
 def values_digest(marks: Mapping[bytes, int]) -> bytes:
-    """Return a digest of marks in any order. A mirror that catches up gets the latest twice, which can reorder them."""
+    """Return a hash of a queue's named counters that does not depend on their order.
+
+    The order can differ between equal replicas, because a mirror that catches up receives the latest counter updates
+    twice.
+    """
     names = sorted(marks)
     return _digest(struct.pack(f"<{len(names)}Q", *map(marks.__getitem__, names)) + b"\0".join(names))
 
 
 def outline(queues: Mapping[str, Sized], catalog: bytes) -> pb.ReplicaOutline:
-    """Describe a replica apart from the contents of its queues, given their priority levels."""
+    """Return digests of a replica's list of queues and of its data catalog, for comparing replicas.
+
+    `queues` has the priority levels of each queue, by UID.
+    """
     listed = "".join(f"{uid}/{len(queues[uid])}/" for uid in sorted(queues))
     return pb.ReplicaOutline(queues_digest=_digest(listed.encode()), catalog_digest=_digest(catalog))
 

@@ -1,4 +1,7 @@
-"""The Lease of a Store: it names the primary, its epoch and the in-sync replicas, and changes by compare-and-swap."""
+"""Reads and writes the Kubernetes Lease of a replicated Store.
+
+The Lease records the primary, its election term (epoch) and the in-sync replicas. It is updated by compare-and-swap.
+"""
 
 from typing import Any, NamedTuple
 
@@ -11,14 +14,17 @@ FLOOR = "forebay.dev/floor"
 
 
 class Position(NamedTuple):
-    """A `ReplicaPosition` that can be compared."""
+    """A point in the replication stream: a primary's term (epoch) and the number of a batch of changes.
+
+    Unlike the protobuf `ReplicaPosition`, it can be ordered.
+    """
 
     epoch: int = 0
     step: int = 0
 
     @classmethod
     def of(cls, message: pb.ReplicaPosition) -> "Position":
-        """Convert a protocol message."""
+        """Build a replication position from its protobuf form."""
         return cls(message.epoch, message.step)
 
     def message(self) -> pb.ReplicaPosition:
@@ -27,16 +33,19 @@ class Position(NamedTuple):
 
 
 class LeaseState(NamedTuple):
-    """The content of the Lease. The default stands for a missing one."""
+    """The content of the Store's Kubernetes Lease. The default values mean that the Lease does not exist."""
 
     holder: str = ""
     epoch: int = 0
     cluster: str = ""
-    """Empty in a Lease of a release without cluster identities."""
+    """The ID that the in-sync replicas share, which shows that their data has a common history.
+
+    It is empty if the Lease was written by a release that has no such IDs.
+    """
     members: tuple[str, ...] = ()
     """The in-sync replicas, the primary first. Empty if they are unknown."""
     floor: Position = Position()
-    """A position that all members have stored."""
+    """A position in the replication stream that all in-sync replicas have stored."""
 
 
 class StoreLease(KubeLease):
@@ -54,11 +63,14 @@ class StoreLease(KubeLease):
         seconds: float,
         owner: dict[str, str] | None = None,
     ) -> None:
-        """`seconds` is the duration to write. `owner` is a reference to the Store, whose deletion removes the Lease."""
+        """Create a handle to the Lease, with a duration of `seconds`.
+
+        `owner` refers to the Store, whose deletion removes the Lease.
+        """
         super().__init__(api, namespace, name, clock)
         self.seconds = seconds
         self.record = LeaseState()
-        """As last read or written."""
+        """The content of the Lease as last read or written."""
         self._owners = [owner] if owner else []
         self._body: dict[str, Any] | None = None
         self._changed_at = clock.monotonic()
@@ -70,12 +82,12 @@ class StoreLease(KubeLease):
 
     @property
     def duration(self) -> float:
-        """The seconds for which its holder has taken it."""
+        """The Lease's duration in seconds, as its holder has set it."""
         return float(self._field("leaseDurationSeconds") or self.seconds)
 
     @property
     def free(self) -> bool:
-        """Whether it has no holder, or has been seen without a renewal for its whole duration."""
+        """Whether the Lease has no holder, or has been seen without a renewal for its whole duration."""
         unchanged = self._clock.monotonic() - self._changed_at
         return not self.record.holder or unchanged > self.duration
 
@@ -85,11 +97,14 @@ class StoreLease(KubeLease):
         return self.record
 
     async def peek(self) -> LeaseState:
-        """Fetch the Lease without affecting the next write."""
+        """Fetch the Lease, without updating the remembered version that the next write is conditional on."""
         return _parse(await self._read() or {})
 
     async def write(self, record: LeaseState) -> bool:
-        """Write or create the Lease. Returns False if it has changed, or has been deleted."""
+        """Write `record` to the Kubernetes Lease, creating the Lease if it does not exist yet.
+
+        Return False if someone else has changed or deleted the Lease since this object last saw it.
+        """
         body = self._body or {"metadata": {**self._metadata, "ownerReferences": self._owners}}
         spec = self._spec(record.holder, self.seconds, record.epoch)
         if self._body and record.epoch == self.record.epoch:

@@ -1,7 +1,10 @@
-"""Enforces `spec.minInSyncReplicas`: below it, publishers are blocked and their confirms are held back.
+"""Enforces `spec.minInSyncReplicas`.
 
-Commits continue, because consumers depend on them. A mirror has every earlier commit by the time it counts as in sync,
-so the held confirms are true once the minimum is reached again.
+While too few replicas are in sync, publishers are blocked, and the confirms for their stored messages are delayed.
+Commits continue, because consumers depend on them.
+
+A mirror counts as in sync only once it has all earlier commits. When the minimum is reached again, the messages are
+therefore on enough replicas, and the delayed confirms can be sent.
 """
 
 from collections.abc import Callable
@@ -17,29 +20,35 @@ KIND = "REPLICAS"
 
 
 class MinimumReplicas:
-    """Raises an alarm while too few replicas are in sync."""
+    """Blocks publishers and raises an alarm while fewer than `minInSyncReplicas` replicas are in sync."""
 
     def __init__(self, clock: Clock, on_change: Callable[[], None] = lambda: None) -> None:
-        """`on_change` is called when `problem` or `ended` has changed."""
+        """Start with a required minimum of one in-sync replica.
+
+        `on_change` is called whenever the attribute `problem` or `ended` changes.
+        """
         self.problem = ""
-        """The alarm's message; empty while there are enough replicas."""
+        """The text of the alarm about too few in-sync replicas. It is empty while there are enough."""
         self.ended = False
-        """The service is stopping, so held confirms will never be released."""
+        """Whether the Store is shutting down.
+
+        If so, the publisher confirms that wait for more in-sync replicas will never be sent.
+        """
         self._clock = clock
         self._on_change = on_change
         self._minimum = 1
         self._in_sync = 0
-        """0 until this pod serves clients."""
+        """Number of in-sync replicas, including the primary; 0 until this pod serves clients."""
         self._raised_at = (0.0, 0.0)
-        """Wall and monotonic time."""
+        """The wall-clock and monotonic times at which the alarm about too few in-sync replicas was raised."""
 
     def require(self, minimum: int) -> None:
-        """Set the minimum."""
+        """Set the number of in-sync replicas below which publishers are blocked."""
         self._minimum = minimum
         self._evaluate()
 
     def end(self) -> None:
-        """End the streams that wait for held confirms."""
+        """End the streams whose confirms are waiting for more in-sync replicas."""
         self.ended = True
         self._on_change()
 

@@ -1,4 +1,7 @@
-"""Keeps a Store without mirrors from serving a former replica, until the user accepts that it may be outdated."""
+"""Guards against data loss when one volume of a replicated Store is started without mirrors.
+
+That volume may lack messages that the other replicas have. It is served only after the user accepts this risk.
+"""
 
 from pathlib import Path
 
@@ -8,10 +11,13 @@ from forebay.store.replication.mirror import state_file
 
 
 def refusal(directory: Path, accepted: str | None) -> Degradation | None:
-    """Return why the data may not be served, if `accepted` does not name it. Blocks, and changes nothing.
+    """Check whether a data directory may be served by a Store without mirrors.
 
-    A replica cannot tell by itself whether the others went on without it. Its name changes once it has been accepted,
-    so a setting that is left in the manifest accepts nothing else.
+    Return None if it may, and otherwise the problem to report. The call blocks, and changes nothing.
+
+    A directory that was one of several replicas may lack messages, and cannot detect that by itself. It is served only
+    if `accepted`, the value of `spec.acceptOutdatedReplica`, equals the replica's name. That name changes once the
+    replica has been accepted, so a setting that is left in the manifest has no further effect.
     """
     state = state_file.read(directory)
     if state is None:

@@ -33,13 +33,16 @@ log = structlog.stdlib.get_logger(__name__)
 
 RETRY_SECONDS = 1.0
 WINDOW_FRACTION = 1 / 16
-"""The part of the memory limit that a primary keeps for a mirror that is behind."""
+"""Fraction of the memory limit that the primary may use to buffer changes for a lagging mirror."""
 PROMOTE = "bring the missing pods back, or see what a promotion would lose: kubectl forebay promote STORE POD"
 GIVE_UP = "bring them back, or give the messages up by deleting those pods and their claims"
 
 
 class Pod:
-    """Connects the roles of a pod, and reports on them."""
+    """Runs one pod of a replicated Store, first as a mirror and, if it is elected, as the primary.
+
+    It also reports the pod's readiness, problems and metrics.
+    """
 
     def __init__(
         self, cluster: Cluster, volume: Volume, clock: Clock, service: ServiceLinks, relay_offer: Callable[[], bytes]
@@ -64,7 +67,7 @@ class Pod:
         self.servicer = MirrorServicer(cluster.certified, self.mirror, self._candidate, relay_offer)
 
     async def configure(self, spec: StoreSpec) -> None:
-        """Apply the settings that concern replication, before the queues get them."""
+        """Apply the replication settings in `spec`. Call it before the queues are given the same spec."""
         self.volume.configure(spec)
         self._window_bytes = min(MAX_WINDOW_BYTES, int(spec.memory.limit * WINDOW_FRACTION))
         self.forwarder.publishers.shares = MemoryShares.of(spec)
@@ -81,7 +84,7 @@ class Pod:
                 await self.volume.save(unsynced_boot=boot_id())
 
     async def elected(self) -> Primary:
-        """Open the replica, and be a mirror until this pod is elected."""
+        """Open this pod's replica, act as a mirror until elected, and then return the primary role."""
         await finished(self.volume.open())
         self.mirror.accepting = True
         await self._candidate.elected()
@@ -96,7 +99,11 @@ class Pod:
         return self.primary
 
     async def _take_repaired(self) -> Sequence[SetAside]:
-        """Return the messages that stay set aside. Those that this replica can read are served like any other."""
+        """Update the stored list of messages that a primary could not read, and return what is left of it.
+
+        Messages that this replica can read are removed from the list. They count as repaired, and are delivered
+        normally.
+        """
         catalog = await self.volume.read_catalog()
         waiting = await unrepaired(self.volume.replica, catalog.set_aside)
         if waiting != catalog.set_aside:
@@ -105,7 +112,10 @@ class Pod:
         return waiting
 
     async def close(self) -> None:
-        """Close the replica, after the queues of a primary have been closed."""
+        """Stop replication and call forwarding, and close this pod's data volume.
+
+        On a primary, close the queues before calling this.
+        """
         self.mirror.end()
         await self.mirror.ended()
         await self.forwarder.close()
@@ -113,11 +123,14 @@ class Pod:
 
     # Reports
     def ready(self) -> bool:
-        """Return whether this pod is a primary that can confirm, or an in-sync mirror."""
+        """Return whether this pod is ready: either a primary that can safely commit, or an in-sync mirror."""
         return self.primary.in_sync.can_commit if self.primary else self.mirror.in_sync
 
     def unavailable(self) -> UnavailableError:
-        """Return the answer to a call that is neither served nor forwarded."""
+        """Return the error for a client call that this pod neither serves nor forwards.
+
+        It names the primary, or says why there is none.
+        """
         primary = self.forwarder.primary
         if primary and primary != self._cluster.name:
             facts = {"primary": primary, ADDRESS: self._cluster.address(primary)}
@@ -127,7 +140,10 @@ class Pod:
         return UnavailableError(problem, reason=NO_PRIMARY, retry_after=RETRY_SECONDS)
 
     def access(self) -> list[AccessRule]:
-        """Return the rules that let the pods call each other, for a Store with access rules."""
+        """Return the access rules that allow the Store's pods to call each other.
+
+        They are needed only if the Store restricts access with rules of its own.
+        """
         methods = ("MirrorService/*", *(f"{service}/*" for service in forwarding.SERVICES))
         return [AccessRule(principal=self._cluster.certified, methods=methods)] if self._cluster.certified else []
 
@@ -136,7 +152,10 @@ class Pod:
         return self.primary.in_sync.members if self.primary else ()
 
     def comparisons(self) -> list[MirrorComparison]:
-        """Return the last comparison of each configured mirror that has one, if this pod is the primary."""
+        """Return the latest result of checking each mirror's data against the primary's.
+
+        Mirrors without a result are left out. The list is empty unless this pod is the primary.
+        """
         results = self.primary.comparison.results if self.primary else {}
         return [results[name] for name in self._candidate.peers if name in results]
 
@@ -216,7 +235,7 @@ class Pod:
             "Comparisons in which a mirror differed from the primary.",
             labels=["mirror"],
         )
-        results = {each.mirror: each for each in self.comparisons()}
+        results = {result.mirror: result for result in self.comparisons()}
         for name in self._candidate.peers:
             result = results.get(name, MirrorComparison())
             times.add_metric([name], result.time.ToMilliseconds() / 1000)

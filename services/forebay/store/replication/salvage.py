@@ -1,4 +1,7 @@
-"""Reads messages from a replica that may be damaged, and carries those that are set aside over to its new copy."""
+"""Reads what it can from a mirror's possibly damaged replica.
+
+It also preserves the mirror's copies of messages that the primary cannot read, so that the primary can be repaired.
+"""
 
 from collections.abc import AsyncIterator, Sequence
 
@@ -13,7 +16,10 @@ from forebay.store.replication.steps import ReceivedStep
 
 
 async def readable(replica: Replica, uid: str, level: int, wanted: Ranges) -> AsyncIterator[list[Run]]:
-    """Yield those of the wanted messages that a replica can read, with their contents. It reports the others."""
+    """Yield the `wanted` messages of a queue that a replica can read, in batches with their contents.
+
+    Unreadable messages are omitted, and reported as damage.
+    """
     if (index := find_index(replica.queues, uid, level)) is None:
         return
     loader = MessageLoader(index, replica.storage.persistent, replica.storage.transient)
@@ -24,16 +30,19 @@ async def readable(replica: Replica, uid: str, level: int, wanted: Ranges) -> As
 
 
 async def carry_over(old: Replica, copy: Replica, waiting: Sequence[SetAside]) -> None:
-    """Add the messages that the primary has set aside to a full copy, as far as the data that it replaces has them."""
-    for each in waiting:
-        source, target = (find_index(replica.queues, each.uid, each.level) for replica in (old, copy))
+    """Copy the messages that the primary cannot read from a mirror's old replica into its new one.
+
+    `waiting` lists those messages. Any that the old replica lacks are skipped.
+    """
+    for aside in waiting:
+        source, target = (find_index(replica.queues, aside.uid, aside.level) for replica in (old, copy))
         if source is None or target is None:
             continue
-        async for runs in readable(old, each.uid, each.level, subtract(each.ranges, held_by(target))):
+        async for runs in readable(old, aside.uid, aside.level, subtract(aside.ranges, held_by(target))):
             step = ReceivedStep()
             step.bodies = {put.id: [b"".join(put.parts)] for put in changes.contents(runs)}
-            step.changes = [change for run in runs for change in changes.copied(each.uid, run)]
-            step.changes += delivery_counts(each.uid, each.level, source, [run.seqs for run in runs])
+            step.changes = [change for run in runs for change in changes.copied(aside.uid, run)]
+            step.changes += delivery_counts(aside.uid, aside.level, source, [run.seqs for run in runs])
             await copy.apply(step, sync=False)
             if copy.start_housekeeping():
                 await copy.wait_for_memory()

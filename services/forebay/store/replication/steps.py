@@ -9,26 +9,35 @@ from forebay.pb.store.v1 import mirror_pb2 as pb
 from forebay.runtime.grpc.proto_wire import field_header
 
 REQUEST_BYTES = 1 << 20
-"""Approximate size of a request. A larger body is sent in pieces, and a larger change alone."""
+"""Approximate maximum size in bytes of one gRPC request in the replication stream.
+
+A larger message body is split over several requests. A larger queue change is sent in a request of its own.
+"""
 
 _CONTENTS, _CHANGES = (pb.FollowRequest.DESCRIPTOR.fields_by_name[name].number for name in ("contents", "changes"))
 _DATA = pb.MirrorContent.DESCRIPTOR.fields_by_name["data"].number
 
 Request = list[Buffer]
-"""A serialized `FollowRequest`. It refers to the bodies, and is joined only when it is written."""
+"""A serialized `FollowRequest`, as a list of buffers that are joined only when the request is sent.
+
+The message bodies in it are thus not copied before then.
+"""
 
 
 @dataclass(frozen=True)
 class Step:
-    """What a mirror stores as a whole and answers once."""
+    """One batch of the primary's changes, which a mirror stores as a whole and acknowledges once."""
 
     last: pb.FollowRequest = field(default_factory=pb.FollowRequest)
-    """The other fields of the last request, including the step's number."""
+    """The fields, such as the batch's number, that are sent in the last gRPC request of this batch."""
     contents: Sequence[Put] = ()
     changes: Sequence[pb.QueueChange] = ()
 
     def encode(self, *, pieces: bool = True) -> list[Request]:
-        """Return the requests, which mirrors can share. There is at least one. `pieces` allows splitting bodies."""
+        """Serialize the batch of changes as one or more gRPC requests, which can be sent to several mirrors.
+
+        With `pieces`, a large body may be split across requests.
+        """
         requests: list[Request] = [[]]
         used = 0
         for number, buffers in self._fields(pieces):
@@ -59,7 +68,10 @@ def _pieces(parts: Sequence[Buffer]) -> Iterator[Sequence[Buffer]]:
 
 @dataclass
 class ReceivedStep:
-    """A step on a mirror. It holds each body once, and not the requests that carried it."""
+    """One batch of the primary's changes (a step), as a mirror receives it.
+
+    It keeps one copy of each message body. Of the gRPC requests that carried the batch, it keeps only the last.
+    """
 
     last: pb.FollowRequest = field(default_factory=pb.FollowRequest)
     bodies: dict[bytes, list[bytes]] = field(default_factory=dict)
@@ -67,7 +79,7 @@ class ReceivedStep:
     changes: list[pb.QueueChange] = field(default_factory=list)
 
     def add(self, request: pb.FollowRequest) -> None:
-        """Add the next request."""
+        """Add the changes and message bodies of the batch's next gRPC request."""
         self.last = request
         self.changes += request.changes
         for content in request.contents:
@@ -77,5 +89,5 @@ class ReceivedStep:
                 self.bodies[content.id] = [content.data]
 
     def release(self) -> None:
-        """Free the data once it is stored."""
+        """Free the received changes and message bodies, after the mirror has stored them."""
         self.bodies, self.changes = {}, []

@@ -1,1 +1,4 @@
-"""Lets several teams share a Store: their shares of the disk, the report of their use, and repairs."""
+"""Lets several teams share a Store, each in its own virtual host.
+
+It divides the disk space among them, reports their usage, and helps administrators delete their objects.
+"""

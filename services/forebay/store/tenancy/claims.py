@@ -1,4 +1,7 @@
-"""Releases the claims of users who may no longer read the queue. Otherwise they would block it without any access."""
+"""Ends a user's exclusive right to consume a queue (a claim) when the user loses read access.
+
+Otherwise nobody could consume from the queue.
+"""
 
 from forebay.runtime.monitoring.audit import record_action
 from forebay.store.access.authenticator import Authenticator
@@ -8,7 +11,11 @@ from forebay.store.queueing.live_queue import LiveQueue
 
 
 class RevokedClaims:
-    """Checks each queue when it starts, so a revocation also reaches those that were crashed or detached."""
+    """Ends a user's exclusive right to consume a queue (a claim) once the user has lost read access to it.
+
+    Each queue is also checked when it starts. This covers the queues that were crashed or closed when access was
+    revoked.
+    """
 
     def __init__(self, hub: QueueHub, authenticator: Authenticator) -> None:
         self._hub = hub
@@ -16,7 +23,7 @@ class RevokedClaims:
         hub.listeners.started.append(self._check)
 
     def release(self) -> None:
-        """Check the running queues."""
+        """In each running queue, end the exclusive right to consume if its holder has lost read access."""
         for process in self._hub.router.queues.values():
             if process.live:
                 self._check(process.live)

@@ -1,11 +1,15 @@
-"""Has data give way, in one order, when virtual hosts are short of disk space.
+"""Drops expendable data when virtual hosts are short of disk space.
 
-1. Undo copies, because somebody has already deleted their queues.
-2. Refused MQTT messages, which were never accepted for delivery.
-3. Dead letters that are set aside, which RabbitMQ would have dropped.
-4. Backlogs of offline MQTT sessions, if `TrimOffline` allows it. They come last, because a device may return for them.
+The kinds of data are dropped in this order:
 
-Within a kind, the largest source loses its oldest data first, so that whoever has used the space pays for it.
+- Messages of deleted queues, which were kept only so that the deletion can be undone.
+- Refused MQTT messages, which were never accepted for delivery.
+- Dead letters that no target queue accepted, which RabbitMQ would have dropped.
+- Undelivered messages of offline MQTT sessions, if `TrimOffline` allows it. They come last, because a device may
+  reconnect to receive them.
+
+Within each kind, the source with the most data loses its oldest data first. The loss thus falls on whoever has used the
+space.
 """
 
 import asyncio
@@ -26,18 +30,21 @@ RETRY_SECONDS = 5.0
 
 
 class Holder(Protocol):
-    """The owner of one kind of data that may be dropped for lack of space."""
+    """The interface of a component that stores one kind of data that may be dropped when disk space is short."""
 
     def sizes(self) -> Mapping[str, int]:
-        """Return the bytes of that data, by virtual host."""
+        """Return the bytes of droppable data that this object holds, by virtual host."""
         ...
 
     def may_drop(self, host: str) -> bool:
-        """Return whether `free` can drop any of them now."""
+        """Return whether this component's data in the virtual host `host` may currently be dropped to free space."""
         ...
 
     async def free(self, host: str, size: Callable[[], int]) -> None:
-        """Drop about `size` bytes, of the largest sources first. Finding those can take long, and `size` may change."""
+        """Free disk space by dropping about `size()` bytes of a virtual host's data, largest sources first.
+
+        `size` is a function because finding those sources can take long, and the need may change meanwhile.
+        """
         ...
 
 
@@ -45,15 +52,21 @@ class _Kind(NamedTuple):
     name: str
     holder: Holder
     minimum: float
-    """The part of a virtual host's space that this data keeps in any case."""
+    """Fraction of a virtual host's disk space below which this kind of droppable data is never reduced."""
     is_shared: bool
-    """Whether the minimum is divided by the number of virtual hosts that have such data."""
+    """Whether all virtual hosts share one protected amount of this kind of droppable data.
+
+    If so, the fraction `minimum` is divided by the number of virtual hosts that have such data.
+    """
 
 
 class DiskRelief:
-    """The order in which data gives way: the undo copies, and then the kinds that the constructor lists.
+    """Drops expendable data in a fixed order when disk space is short.
 
-    Each kind of each virtual host frees its space in a task of its own, so that a slow one holds up no other.
+    The messages of deleted queues go first. Then follow refused MQTT messages, dead letters that no queue accepted, and
+    the undelivered messages of offline MQTT sessions.
+
+    There is a separate task for each kind of data in each virtual host, so that a slow one does not delay the others.
     """
 
     def __init__(self, undo: UndoSpace, clock: Clock, *, refused: Holder, set_aside: Holder, backlogs: Holder) -> None:
@@ -71,13 +84,15 @@ class DiskRelief:
 
     @property
     def busy_hosts(self) -> set[str]:
-        """The virtual hosts whose data is giving way."""
+        """The virtual hosts whose data is being dropped to free space."""
         return {host for _, host in self._tasks}
 
     def relieve(self, spaces: Mapping[str, Space], urgent: int, protected: Callable[[str], int]) -> None:
-        """Begin to free what virtual hosts lack. `protected` is that of `UndoSpace.choose`.
+        """Start dropping expendable data in the virtual hosts that are short of disk space.
 
-        Undo copies stay while no other data would go instead, except for the `urgent` bytes that publishers need.
+        The Store keeps the messages of deleted queues so that the deletion can be undone. They are erased only if that
+        avoids dropping other data, or to free the `urgent` bytes that publishers need. `protected(host)` returns how
+        many bytes of those messages a virtual host may keep.
         """
         short = {host: space for host, space in spaces.items() if space.is_short}
         offers = [_offer(kind, short) if short else {} for kind in self._kinds]
@@ -110,7 +125,7 @@ class DiskRelief:
             del self._tasks[name, host]
 
     async def close(self) -> None:
-        """Stop freeing space."""
+        """Cancel the tasks that are dropping data to free disk space, and start no more."""
         self._closed = True
         tasks = list(self._tasks.values())
         for task in tasks:
@@ -119,7 +134,10 @@ class DiskRelief:
 
 
 def _offer(kind: _Kind, short: Mapping[str, Space]) -> dict[str, int]:
-    """Return the bytes above its minimum that a kind can drop in each short virtual host."""
+    """Return how many bytes of one kind of data may be dropped in each virtual host that is short of space.
+
+    Each virtual host keeps a minimum amount of that data.
+    """
     sizes = {host: size for host, size in kind.holder.sizes().items() if size}
     minimum = kind.minimum / len(sizes) if kind.is_shared and sizes else kind.minimum
     spare = {host: size - int(short[host].total * minimum) for host, size in sizes.items() if host in short}

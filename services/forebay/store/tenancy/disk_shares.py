@@ -1,4 +1,7 @@
-"""Measures the disk space of each virtual host, has data give way when it is short, and stops one that is full."""
+"""Measures and limits the disk space that each virtual host uses.
+
+When a virtual host is short of space, its expendable data is dropped. When it is full, its publishers are stopped.
+"""
 
 import asyncio
 from collections.abc import Callable, Mapping
@@ -29,9 +32,11 @@ CHECK_SECONDS = 0.25
 
 
 class DiskShares:
-    """The division of the volume. A virtual host is full at its `maxStoredBytes`, or at the reserves of the others.
+    """Divides the volume among the virtual hosts, and stops the publishers of those that are full.
 
-    It measures periodically, so a message costs nothing. `mqtt_bytes` returns what MQTT stores, by virtual host.
+    A virtual host is full when it reaches its `maxStoredBytes`, or when all remaining space is reserved for other
+    hosts. Space is measured periodically, which adds no work per message. The function `mqtt_bytes` returns the size of
+    the stored MQTT data, by virtual host.
     """
 
     def __init__(
@@ -46,11 +51,11 @@ class DiskShares:
         clock: Clock,
     ) -> None:
         self.free_limit = 0
-        """The Store's `storage.freeLimit`."""
+        """The Store's `storage.freeLimit`: the bytes of disk space that must stay free."""
         self.full: dict[str, str] = {}
-        """The reason for each virtual host whose publishers are stopped."""
+        """The virtual hosts that are out of disk space, each with a text that says why its publishers are stopped."""
         self.active = False
-        """See `AdmissionRule`."""
+        """Whether any virtual host is out of disk space. This rule has to review published messages only then."""
         self._hub = hub
         self._quota = quotas.add(
             Quota(quotas.tenants, "stored bytes", self._budget, setting="max_stored_bytes", enlarge="expand the volume")
@@ -64,31 +69,40 @@ class DiskShares:
         self._delayed = hub.router.delayed_bytes
         self._free = FreeSpace()
         self._is_below_limit = False
-        """Like the disk alarm, it ends only with a margin."""
+        """Whether the free disk space has fallen below `free_limit`.
+
+        As with the disk alarm, it stays true until the free space exceeds the limit by a margin, to prevent flapping.
+        """
 
     def _budget(self) -> int:
         return self._quota.total_cost + max(0, self._free.measured - self.free_limit)
 
     async def run(self) -> None:
-        """Check until cancelled."""
+        """Periodically measure each virtual host's disk use and enforce its limits, until cancelled."""
         while True:
             await self._clock.sleep(CHECK_SECONDS)
             self.check()
             self.save()
 
     def load(self) -> None:
-        """Restore the attribution of the delayed messages, once the table is loaded."""
+        """Load the saved total size of each virtual host's delayed messages.
+
+        Call it after the Store's stored definitions have been loaded.
+        """
         self._delayed.by_host.update(DELAYED_BYTES.get(self._table, SINGLE) or {})
 
     def save(self) -> None:
-        """Store it, if it has changed."""
+        """Save the total size of each virtual host's delayed messages, if it has changed."""
         if sizes := +self._delayed.by_host:
             DELAYED_BYTES.put(self._table, SINGLE, sizes)
         else:
             DELAYED_BYTES.delete(self._table, SINGLE)
 
     def check(self) -> None:
-        """Measure, stop or release publishers, and have data give way."""
+        """Measure each virtual host's disk use, and block or unblock its publishers accordingly.
+
+        Where space is short, also drop data that may be discarded, such as the backlogs of offline MQTT sessions.
+        """
         self._measure()
         reserves = self._quota.reserves()
         hosts = [host for host, size in self._quota.counts.items() if size]
@@ -102,7 +116,10 @@ class DiskShares:
         self._relieve(hosts, reserves, withheld)
 
     def _relieve(self, hosts: list[str], reserves: Reserves, withheld: int) -> None:
-        """`withheld` is the free space at which publishers are stopped."""
+        """Start dropping expendable data in the virtual hosts that are short of disk space.
+
+        `withheld` is the free space, in bytes, at which publishers are stopped.
+        """
         free = self._free.measured
         is_near_alarm = free < self.free_limit * (1 + HYSTERESIS)
         self._is_below_limit = free < self.free_limit or (self._is_below_limit and is_near_alarm)
@@ -165,13 +182,17 @@ class DiskShares:
             asyncio.get_running_loop().call_soon(gate.resume)
 
     def review(self, incoming: IncomingBatch, admitted: Admitted) -> None:
-        """Refuse the messages of full virtual hosts; see `AdmissionRule`."""
+        """Refuse the published messages of virtual hosts that are out of disk space. See `AdmissionRule`."""
         if incoming.messages.publisher.refused_if_host_full:
             for queue, admission in admitted:
                 self._refuse(incoming, admission, "" if queue.spec.internal else queue.spec.name)
 
     def _refuse(self, incoming: IncomingBatch, admission: Admission, queue: str) -> None:
-        """Refuse the messages of full virtual hosts. `queue` is empty if all virtual hosts share it."""
+        """Update `admission`, which lists the messages that a queue accepts, to refuse those of full virtual hosts.
+
+        A virtual host is full when it has used up its disk space. `queue` is the queue's name, or empty for a queue
+        that all virtual hosts share.
+        """
         if queue and split(queue)[0] not in self.full:
             return
         hosts = {at: split(queue or incoming.messages.read[at].exchange)[0] for at in admission.kept}

@@ -1,4 +1,8 @@
-"""An administrator's deletions. Unlike a client's, they fail for a missing object, so that a typo is noticed."""
+"""Helps an administrator delete queues, exchanges and bindings, and close connections.
+
+When an ordinary client deletes something that does not exist, the call succeeds. These functions raise an error
+instead, so that the administrator notices a typo.
+"""
 
 from forebay.pb.store.v1 import store_pb2 as pb
 from forebay.runtime.errors import NotFoundError, PermissionDeniedError, UnavailableError, invalid_field
@@ -16,13 +20,13 @@ def require_queue(session: Session, name: str) -> None:
 
 
 def require_exchange(session: Session, name: str) -> None:
-    """Like `require_queue`."""
+    """Raise `ServiceError` unless an exchange exists that the client may delete."""
     session.check(Permission.CONFIGURE, "exchange", name)
     session.broker.exchanges.get(name)
 
 
 def require_binding(session: Session, binding: pb.Binding) -> None:
-    """Like `require_queue`."""
+    """Raise `ServiceError` unless a binding exists, and the client may write to its destination."""
     kind = "exchange" if binding.to_exchange else "queue"
     session.check(Permission.WRITE, kind, binding.destination)
     if binding_of(binding) not in session.broker.topology.bindings:
@@ -31,21 +35,24 @@ def require_binding(session: Session, binding: pb.Binding) -> None:
 
 
 def close_connections(session: Session, connections: Connections, request: pb.CloseConnectionsRequest) -> int:
-    """Close all the selected connections or none, and return their number. Raises `ServiceError`."""
+    """Close the connections that the request selects, and return their number.
+
+    Raises `ServiceError`, and closes none of them, if the caller may not close them all.
+    """
     if not (request.connection or request.user):
         raise invalid_field("connection", "is empty: name a connection or a user")
     if len(request.reason) > MAX_REASON_LENGTH:
         raise invalid_field("reason", f"has {len(request.reason)} characters: use at most {MAX_REASON_LENGTH}")
     caller = session.principal
-    owners = {each: each.user.name if each.user else "" for each in connections.visible_to(caller)}
+    owners = {conn: conn.user.name if conn.user else "" for conn in connections.visible_to(caller)}
     users = {
-        each: user
-        for each, user in owners.items()
-        if request.connection in ("", each.id, each.peer) and request.user in ("", user)
+        conn: user
+        for conn, user in owners.items()
+        if request.connection in ("", conn.id, conn.peer) and request.user in ("", user)
     }
     if not users:
         raise NotFoundError(f"no connection matches {request.connection or request.user!r:.260}: list the connections")
-    if not all(user == caller.name or caller.may_administer(each.virtual_host) for each, user in users.items()):
+    if not all(user == caller.name or caller.may_administer(conn.virtual_host) for conn, user in users.items()):
         problem = f"user {caller.name!r} may close only its own connections: add administrator to its spec.tags"
         raise PermissionDeniedError(problem, reason="ACCESS_DENIED")
     text = ": ".join(filter(None, ("an administrator has closed the connection", request.reason)))

@@ -1,4 +1,4 @@
-"""Decides when a virtual host is short of disk space, and how much of each kind of data gives way. No I/O."""
+"""Decides when a virtual host is short of disk space, and how much of each kind of data to drop. No I/O."""
 
 from collections import Counter, deque
 from collections.abc import Mapping, Sequence
@@ -6,36 +6,58 @@ from math import inf
 from typing import NamedTuple
 
 LOW, RESTORED = 0.05, 0.1
-"""The free part of its space at which a virtual host is short, and that which releases all of its publishers."""
+"""Two thresholds for a virtual host's free disk space, as fractions of its total space.
+
+Below `LOW`, the host is short of space, and expendable data is dropped. That continues until `RESTORED` is free.
+"""
 RECLAIM_SECONDS = 5.0
-"""Time in which the volume is expected to get back the space of removed messages."""
+"""Seconds within which the disk space of removed messages is expected to become free again."""
 COLLECTION_SECONDS = 2.0
-"""Longer than a round of the garbage collection."""
+"""Seconds for which disk space must stay short before the shortage counts as lasting.
+
+This is longer than a round of garbage collection, which might end the shortage by itself.
+"""
 SAMPLE_SECONDS = 0.05
-"""Measurements that follow each other more closely share one sample."""
+"""Minimum seconds between two entries in the history of free disk space.
+
+Measurements that are closer together are merged into one entry.
+"""
 
 
 class Space(NamedTuple):
-    """The bytes that a virtual host could store, and those that the volume and its `maxStoredBytes` still leave it."""
+    """One virtual host's disk space in bytes: how much it could store in total, and how much is left.
+
+    What is left is limited both by the volume (`room`) and by the host's `maxStoredBytes` (`allowance`).
+    """
 
     total: int
     room: int
     allowance: float = inf
     recovering: bool = False
-    """Whether its publishers are stopped for lack of space, or data is giving way already."""
+    """Whether the virtual host is recovering from a shortage of disk space, and so needs more free space.
+
+    This is the case while its publishers are stopped for lack of space, or its data is being dropped.
+    """
 
     @property
     def is_short(self) -> bool:
-        """Whether data has to give way."""
+        """Whether so little space is left that data has to be dropped."""
         return self._is_low(min(self.room, self.allowance))
 
     @property
     def volume_shortage(self) -> int:
-        """The part of the shortage that the data of other virtual hosts, and undo copies, can make up for."""
+        """The bytes that must be freed on the volume for this virtual host to have enough space; 0 if it has.
+
+        Any data will do, such as that of other virtual hosts or of deleted queues.
+        """
         return self._wanted - self.room if self._is_low(self.room) else 0
 
     def shortage(self, freed: int, own: int) -> int:
-        """Return the bytes that a short host still lacks once the volume has gained `freed`, of which it had `own`."""
+        """Return how many bytes the virtual host would still lack after `freed` bytes are freed on the volume.
+
+        `own` is the part of `freed` that is this host's own data. Only that part helps it to stay within
+        `maxStoredBytes`.
+        """
         return max(0, int(self._wanted - min(self.room + freed, self.allowance + own)))
 
     @property
@@ -47,9 +69,11 @@ class Space(NamedTuple):
 
 
 def divide(short: Mapping[str, Space], offers: Sequence[Mapping[str, int]], freed: int = 0) -> list[dict[str, int]]:
-    """Return the bytes to take from each offer, in their order, and within one from the largest virtual host first.
+    """Decide how many bytes of each kind of data to drop in each virtual host that is short of disk space.
 
-    An offer has the bytes of one kind of data that each short host can spare. The volume gains `freed` in any case.
+    `offers` has one mapping per kind of data, with the bytes that each host could drop. The result has the same shape.
+    The kinds are used in order, and within a kind, the host that can drop the most goes first. `freed` is the bytes
+    that are already being freed on the volume by other means.
     """
     own = Counter[str]()
     taken: list[dict[str, int]] = []
@@ -70,17 +94,23 @@ class _Sample(NamedTuple):
 
 
 class FreeSpace:
-    """The recent measurements of the volume. It gets the space of removed messages back only after a while."""
+    """Tracks the volume's free space over recent measurements.
+
+    The history is needed because the space of removed messages is reclaimed only after a while.
+    """
 
     def __init__(self) -> None:
         self.measured = 0
-        """The free bytes now."""
+        """The free bytes of the volume at the last measurement."""
         self.expected = 0
-        """The same, with the space of what has just been removed, so that nothing more is dropped for it."""
+        """The free bytes that the volume will have once the space of recently removed messages is reclaimed.
+
+        Using this value avoids dropping data to free space that is about to become free anyway.
+        """
         self._samples: deque[_Sample] = deque()
 
     def record(self, now: float, free: int, stored: int) -> None:
-        """Add a measurement. `stored` is the size of all messages."""
+        """Add a measurement of the volume's `free` bytes. `stored` is the total size of all stored messages."""
         samples = self._samples
         if not samples or now >= samples[-1].at + SAMPLE_SECONDS:
             samples.append(_Sample(now, free, stored))
@@ -89,10 +119,13 @@ class FreeSpace:
         while len(samples) > 1 and samples[0].at < now - RECLAIM_SECONDS:
             samples.popleft()
         self.measured = free
-        self.expected = max(each.free + each.stored for each in samples) - stored
+        self.expected = max(sample.free + sample.stored for sample in samples) - stored
 
     def lasting_lack(self, wanted: int) -> int:
-        """Return the bytes that are missing to `wanted`, unless the garbage collection may still provide them."""
+        """Return by how many bytes the free disk space falls short of `wanted`, if that shortage is lasting.
+
+        Return 0 while garbage collection may still free the missing space.
+        """
         before = self._samples[-1].at - COLLECTION_SECONDS
-        earlier = next((each.free for each in reversed(self._samples) if each.at <= before), inf)
+        earlier = next((sample.free for sample in reversed(self._samples) if sample.at <= before), inf)
         return max(0, wanted - self.expected) if self.measured <= earlier < wanted else 0

@@ -1,4 +1,7 @@
-"""Admits gRPC streams against the memory budget, and keeps the reserves of the server's own limit."""
+"""Limits how many gRPC streams clients can open.
+
+A new stream must fit in the memory budget, and in its virtual host's share of the maximum number of streams.
+"""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -15,7 +18,10 @@ RETRY_SECONDS = 1.0
 
 @contextmanager
 def counted_stream(connections: Connections, principal: Principal) -> Iterator[None]:
-    """Charge a stream to its caller for the duration of the block. Raises `ResourceExhaustedError`."""
+    """Count a gRPC stream against its caller's quota during the `with` block.
+
+    Raises `ResourceExhaustedError` if the quota is used up.
+    """
     quota, slots = connections.stream_quota, connections.stream_slots
     owner = Owner(current_tenant() or principal.default_host, principal.name, "")
     problem = quota.check(owner, 1, STREAM_BYTES)

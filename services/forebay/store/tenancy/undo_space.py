@@ -27,7 +27,11 @@ class _Candidate(NamedTuple):
 
 
 class UndoSpace:
-    """The space of all undo copies: those in `copies`, and those with a catalog entry, which `inspect` reads."""
+    """Measures and frees the disk space of deleted queues, whose data is kept so that they can be restored.
+
+    This applies to queues that clients have deleted. Their data is tracked either in `copies` or in the lifecycle
+    manager's catalog. The function `inspect` measures the data in the catalog.
+    """
 
     def __init__(
         self,
@@ -41,16 +45,19 @@ class UndoSpace:
         self._inspect = inspect
         self._clock = clock
         self._sizes: dict[str, int] = {}
-        """Of the copies with an entry, as of the last round."""
+        """The last measured size in bytes of the data kept from each queue that a client deleted, by data ID.
+
+        Only data that the data catalog lists is included.
+        """
 
     @property
     def size_bytes(self) -> int:
-        """The size of all copies."""
+        """The size of the retained data of all queues that clients have deleted."""
         detached = self._lifecycle.report.detached
         return self._copies.size_bytes + sum(size for key, size in self._sizes.items() if key in detached)
 
     def collect(self) -> Iterator[Metric]:
-        """Yield the metrics."""
+        """Yield Prometheus metrics about the deleted queues that can still be restored."""
         entries = [data for data in self._lifecycle.report.detached.values() if data.entry.is_undo_copy]
         count = len(self._copies.by_id) + len(entries)
         messages = self._copies.messages + sum(data.messages for data in entries)
@@ -58,7 +65,10 @@ class UndoSpace:
         yield GaugeMetricFamily("forebay_store_undo_copy_messages", "Messages of the undo copies.", value=messages)
 
     async def run(self) -> None:
-        """Measure the copies with an entry, until cancelled."""
+        """Periodically measure the retained data of queues that clients have deleted, until cancelled.
+
+        This covers the data that is listed in the lifecycle manager's catalog.
+        """
         while True:
             await finished(self._measure())
             await self._clock.sleep(MEASURE_SECONDS)
@@ -73,9 +83,10 @@ class UndoSpace:
         self._sizes = sizes
 
     def choose(self, needed: int, protected: Callable[[str], int]) -> dict[str, int]:
-        """Return the sizes of the copies to erase, by ID. `protected` returns the bytes that a virtual host keeps.
+        """Choose which deleted queues' retained data to erase, to free `needed` bytes. Return sizes by ID.
 
-        The largest go first: they have caused the shortage, and the fewest copies are lost.
+        The largest go first, because they have caused the shortage and the fewest queues are lost. A virtual host is
+        spared once its retained data is below `protected(host)` bytes.
         """
         detached = self._lifecycle.report.detached
         found = [
@@ -87,20 +98,23 @@ class UndoSpace:
             *(_Candidate(copy.size_bytes, copy.id, copy.host) for copy in self._copies.by_id.values()),
         ]
         totals = Counter[str]()
-        for each in found:
-            totals[each.host] += each.size_bytes
+        for candidate in found:
+            totals[candidate.host] += candidate.size_bytes
         chosen = {}
-        for each in sorted(found, key=attrgetter("size_bytes"), reverse=True):
-            if needed > 0 and totals[each.host] >= protected(each.host):
-                totals[each.host] -= each.size_bytes
-                chosen[each.id] = each.size_bytes
-                needed -= each.size_bytes
+        for candidate in sorted(found, key=attrgetter("size_bytes"), reverse=True):
+            if needed > 0 and totals[candidate.host] >= protected(candidate.host):
+                totals[candidate.host] -= candidate.size_bytes
+                chosen[candidate.id] = candidate.size_bytes
+                needed -= candidate.size_bytes
         return chosen
 
     async def erase(self, data_ids: Sequence[str]) -> None:
-        """Erase copies. After a failure it returns late, which spaces the attempts."""
+        """Erase the retained data of queues that clients have deleted.
+
+        If some of it could not be erased, wait before returning, so that retries are spaced out.
+        """
         await finished(self._erase(data_ids))
-        if any(each in self._copies.by_id or each in self._sizes for each in data_ids):
+        if any(uid in self._copies.by_id or uid in self._sizes for uid in data_ids):
             await self._clock.sleep(RETRY_SECONDS)
 
     async def _erase(self, data_ids: Sequence[str]) -> None:

@@ -1,4 +1,4 @@
-"""Reports what virtual hosts and users take of the Store, beside their limits."""
+"""Reports how much of the Store's resources each virtual host and user consumes, along with their limits."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -11,7 +11,7 @@ from forebay.store.listeners.connections import Connections
 
 
 def list_usage(connections: Connections, principal: Principal) -> list[pb.Usage]:
-    """Return the entries that a principal may see."""
+    """Return the resource usage of the virtual hosts and users that the caller may see."""
     connections.forget_idle()
     return [*_of_hosts(connections, principal), *_of_users(connections, principal)]
 
@@ -43,13 +43,13 @@ def _of_users(connections: Connections, principal: Principal) -> Iterator[pb.Usa
 
 
 def collect_usage(connections: Connections) -> Iterator[Metric]:
-    """Yield the metrics."""
+    """Yield Prometheus metrics of the quota usage and limits of virtual hosts and users, and of refusals."""
     labels = ["virtual_host", "user", "resource"]
     used = GaugeMetricFamily("forebay_store_quota_used", "What a virtual host or user takes.", labels=labels)
     limit = GaugeMetricFamily("forebay_store_quota_limit", "What a virtual host or user may take now.", labels=labels)
-    for each in list_usage(connections, UNRESTRICTED):
-        used.add_metric([each.virtual_host, each.user, each.resource], each.used)
-        limit.add_metric([each.virtual_host, each.user, each.resource], each.limit)
+    for usage in list_usage(connections, UNRESTRICTED):
+        used.add_metric([usage.virtual_host, usage.user, usage.resource], usage.used)
+        limit.add_metric([usage.virtual_host, usage.user, usage.resource], usage.limit)
     documentation = "Times that a virtual host was refused or blocked."
     refused = CounterMetricFamily("forebay_store_quota_refusals", documentation, labels=["virtual_host", "resource"])
     counts = Counter[tuple[str, str]]()

@@ -1,1 +1,1 @@
-"""The messages that wait for MQTT sessions: their log, indexes and limits."""
+"""Stores the messages that MQTT sessions have yet to receive, tracks them, and limits their size."""

@@ -1,4 +1,7 @@
-"""Passes a message that was loaded from another broker to the sessions that it names, whatever they subscribe to."""
+"""Delivers MQTT messages that were imported from another broker.
+
+Each such message lists the sessions that must receive it. It goes to those sessions regardless of their subscriptions.
+"""
 
 from collections.abc import Callable, Iterable, Iterator
 
@@ -20,9 +23,11 @@ def pass_to_recipients(
     find_session: FindSession,
     is_behind: Callable[[ClientSession, int], bool] = lambda *_: False,
 ) -> Iterator[ClientSession]:
-    """Add a message to outboxes, and yield their sessions. A recovery repeats this for those that still lack it.
+    """Queue a message imported from another broker for the sessions in `recipients`, and yield them.
 
-    `is_behind` returns whether a session has messages before a position that a recovery has not put in its outbox yet.
+    After a restart, recovery calls this again for the sessions that have not received the message yet. It then passes
+    `is_behind(session, position)`, which returns whether the session has earlier messages that recovery has yet to
+    restore.
     """
     for recipient in recipients:
         session = find_session(ClientKey(entry.host, recipient.user, recipient.device, recipient.client_id))
@@ -37,7 +42,10 @@ def pass_to_recipients(
 
 
 def _can_keep_packet_id(session: ClientSession, packet_id: int) -> bool:
-    """By that identifier, a client recognizes a message with QoS 2 that it has already."""
+    """Return whether a message imported from another broker can keep its original packet ID.
+
+    The client uses that ID to recognize a QoS 2 message that it has already received.
+    """
     outbox = session.outbox
     is_untouched = not (session.connection or outbox.last_id or outbox.has_unsent)
     return bool(packet_id) and is_untouched and packet_id not in outbox.in_flight
@@ -54,7 +62,10 @@ def _append(log: MessageLog, entry: Entry, session: ClientSession, recipient: pb
 
 
 def _own_feed(log: MessageLog, session: ClientSession, options: Options) -> Feed[ClientSession]:
-    """Return a feed without a filter or members, which lasts until the session has read it."""
+    """Return a message list (feed) that only this session reads, for messages from another broker.
+
+    Unlike other feeds, it does not belong to a topic filter. It exists until the session has read all of its messages.
+    """
     for _, reader in session.outbox.backlog.heads:
         if not reader.feed.key.filter and reader.options == options:
             return reader.feed

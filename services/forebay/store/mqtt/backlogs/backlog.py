@@ -1,4 +1,4 @@
-"""The unsent messages of one session with QoS 1 or 2: its places in the feeds, merged in the order of the log."""
+"""One session's unsent QoS 1 and 2 messages, as read positions in the message lists that subscribers share."""
 
 from heapq import heappop, heappush, heapreplace
 from math import inf
@@ -9,40 +9,54 @@ from forebay.store.mqtt.backlogs.message_log import MessageLog
 
 
 class Backlog:
-    """Its memory does not depend on the number of messages."""
+    """A session's unsent QoS 1 and 2 messages.
+
+    They are kept as read positions in feeds, the per-filter message lists that subscribers share. So the memory used
+    does not depend on the number of messages.
+    """
 
     __slots__ = ("_log", "_repeated", "_repeated_bytes", "cursor", "heads")
 
     def __init__(self, log: MessageLog, cursor: int) -> None:
         self.cursor = cursor
-        """The position after the last message that was taken or dropped."""
+        """The message log position just after the last message that has left this backlog.
+
+        A message leaves when it is taken for sending or dropped.
+        """
         self.heads: list[tuple[int, Reader[Any]]] = []
-        """A heap of the readers that have messages, each with the position of its next one."""
+        """A heap of the session's subscription cursors that have unread messages, each with its next log position."""
         self._log = log
         self._repeated = 0
         self._repeated_bytes = 0
 
     @property
     def count(self) -> int:
-        """The number of messages."""
-        return sum(each.feed.end - each.index for _, each in self.heads) - self._repeated
+        """The number of unsent messages in the session's backlog."""
+        return sum(reader.feed.end - reader.index for _, reader in self.heads) - self._repeated
 
     @property
     def size_bytes(self) -> int:
-        """Their size."""
-        return sum(each.feed.size(each.index, each.feed.end) for _, each in self.heads) - self._repeated_bytes
+        """The total size of the unsent messages in bytes."""
+        return sum(reader.feed.size(reader.index, reader.feed.end) for _, reader in self.heads) - self._repeated_bytes
 
     def wake(self, reader: Reader[Any], position: int) -> None:
-        """Include a reader that was idle."""
+        """Tell the backlog that a subscription with no unread messages has received a new one.
+
+        `reader` is the subscription's read cursor, and `position` is the message's position in the message log.
+        """
         heappush(self.heads, (position, reader))
 
     def note_repeated(self, size: int, count: int = 1) -> None:
-        """Count messages of this total size only once that one more of their feeds lists."""
+        """Correct the backlog's totals for messages that match more than one of the session's subscriptions.
+
+        Each matching subscription counts such a message, but the session receives it only once. This call subtracts
+        `count` duplicates, with `size` bytes in total.
+        """
         self._repeated += count
         self._repeated_bytes += size
 
     def take(self) -> Delivery:
-        """Remove the oldest message, and return it with a reference."""
+        """Remove the oldest message and return it. The caller must release its reference in the log."""
         heads = self.heads
         position, reader = heads[0]
         (delivery,) = reader.feed.read(self._log, reader)
@@ -58,7 +72,7 @@ class Backlog:
         return delivery
 
     def take_many(self, count: int, size: int) -> list[Delivery]:
-        """Like `take`, for one message or more, until either limit is reached."""
+        """Remove and return the oldest messages: at least one, and no more once `count` or `size` is reached."""
         if len(self.heads) > 1:
             return [self.take()]
         reader = self.heads[0][1]
@@ -76,7 +90,7 @@ class Backlog:
             heappop(self.heads)
 
     def drop(self, count: int, size: int) -> int:
-        """Drop the fewest old messages that reach both this number and this size. Returns their number."""
+        """Drop the oldest messages until at least `count` messages and `size` bytes are gone. Returns their number."""
         dropped = 0
         while self.heads and (dropped < count or size > 0):
             reader = self.heads[0][1]
@@ -94,7 +108,10 @@ class Backlog:
         return dropped
 
     def drop_expired(self, now_ms: int) -> int:
-        """Drop the oldest messages for as long as they have expired. Returns their number."""
+        """Drop expired messages from the front of the session's backlog, and return their number.
+
+        It stops at the first message that has not expired.
+        """
         dropped = 0
         while self.heads and 0 < (reader := self.heads[0][1]).feed.expires_ms(reader.index) <= now_ms:
             self._log.release(self.take().entry)

@@ -1,10 +1,12 @@
-"""Measures the space of the backlogs, and holds up the publishers that would add to the large ones when it is full.
+"""Measures the space used by undelivered MQTT messages (backlogs), and applies backpressure.
 
-While the space is full, a message with QoS 1 or 2 depends on the backlogs that it would join:
+While that space is full, a new QoS 1 or 2 message is treated according to the subscribers that would receive it:
 
-- Subscribers that are connected and keep up need no space, so they hold up nobody.
-- A short backlog may grow within a margin, so that abandoned sessions do not stop the other devices.
-- Any other backlog makes an MQTT publisher wait. Publishers of other protocols are refused.
+- A connected subscriber that keeps up needs no space, so it never blocks the message.
+- A subscriber with a short backlog may still use a small extra margin. This keeps abandoned sessions from blocking the
+  messages for all other devices.
+- Any other subscriber blocks the message. An MQTT publisher then waits, and a publisher that uses another protocol is
+  refused.
 """
 
 from collections.abc import Container
@@ -26,31 +28,44 @@ from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.util.qualified_names import split
 
 DISK_MARGIN = 0.1
-"""Fraction by which the backlogs of a virtual host may still grow once they are full."""
+"""Fraction by which a virtual host's undelivered MQTT messages may grow after its disk space is full."""
 
 
 class Shortage(NamedTuple):
-    """The resource of which a virtual host has too little. Its amounts are in bytes, or for memory in messages."""
+    """Describes a virtual host's lack of disk space or memory for undelivered MQTT messages.
+
+    For a disk shortage, `used` and `left` are in bytes. For a memory shortage, they are numbers of messages.
+    """
 
     is_memory: bool
     used: float
     left: float
-    """What remains of the margin. Only a backlog that is smaller than this may grow."""
+    """The extra space that remains for undelivered MQTT messages after the normal limit is reached.
+
+    A subscription gets new messages only if its own backlog is smaller than this amount.
+    """
     may_trim: bool = True
-    """False if other state has caused it. The backlogs then only stop growing."""
+    """Whether undelivered MQTT messages may be dropped to end this shortage.
+
+    It is False if something other than these messages has used up the memory. The sessions' backlogs then stop growing,
+    but lose nothing.
+    """
 
     @property
     def setting(self) -> str:
-        """The setting that enlarges the resource."""
+        """The path of the Store setting to raise in order to end this shortage."""
         return "spec.memory.limit" if self.is_memory else "spec.mqtt.maxBacklogBytes"
 
 
 class BacklogSpace:
-    """Subscribers that are connected and keep up need no space, so they are always served."""
+    """Tracks the disk and memory that MQTT backlogs use, and decides which messages must wait for space.
+
+    Subscribers that are connected and keep up need no space, so they are always served.
+    """
 
     def __init__(self, context: Context, feeds: Feeds) -> None:
         self.full: dict[str, str] = {}
-        """The problem and remedy, by virtual host."""
+        """The virtual hosts whose backlog space is full, each with a message that states the problem and remedy."""
         self._context = context
         self._feeds = feeds
         self._shortages: dict[str, list[Shortage]] = {}
@@ -59,7 +74,11 @@ class BacklogSpace:
         self._disk = Quota(context.quotas.tenants, "backlog bytes", lambda: context.settings.max_backlog_bytes)
 
     def count_memory(self, log: MessageLog) -> None:
-        """Charge each virtual host for its feeds, and for its part of the rest of the log's index."""
+        """Update how much memory each virtual host is charged for indexing its undelivered MQTT messages.
+
+        A host is charged for the message lists of its topic filters, plus a proportional share of the remaining memory
+        of the message log's index.
+        """
         self._memory.clear()
         retained = self._context.quotas.retained.counts
         # The index grows with the number of messages, whatever their size.
@@ -69,11 +88,15 @@ class BacklogSpace:
             self._memory.add(host, 0, log.feed_bytes[host] + int(rest * weight))
 
     def stored_bytes(self, log: MessageLog, host: str) -> int:
-        """Return the size of the backlogs of a virtual host, counting each message once."""
+        """Return the size of the messages that wait for a virtual host's MQTT sessions, counting each message once."""
         return max(0, log.sizes[host] - self._context.quotas.retained_bytes.counts[host])
 
     def measure(self, log: MessageLog, recovering: Container[str] = ()) -> dict[str, list[Shortage]]:
-        """Return the virtual hosts without space. Those that are `full` or `recovering` need a tenth to spare."""
+        """Return the shortages of disk space or memory for undelivered MQTT messages, by virtual host.
+
+        A stricter threshold applies to a host that is already listed in `full` or in `recovering`. Its shortage ends
+        only when a tenth of its space is free.
+        """
         stopped = {host for host, shortages in self._shortages.items() if not shortages[0].may_trim}
         self._shortages = {}
         uncounted = log.index_bytes - self._memory.total_cost
@@ -84,7 +107,7 @@ class BacklogSpace:
         return self._shortages
 
     def room(self, log: MessageLog, host: str) -> tuple[int, int]:
-        """Return the bytes of disk and of memory that the backlogs of a virtual host can add before they are full."""
+        """Return how many more bytes of disk and of memory a virtual host may use for unsent MQTT messages."""
         self._count_disk(log)
         self.count_memory(log)
         memory = self._memory.reserves().room(host) - 2 * self._memory.margin
@@ -94,7 +117,11 @@ class BacklogSpace:
         return used * HYSTERESIS if host in self.full or host in recovering else 0
 
     def _measure_memory(self, log: MessageLog, recovering: Container[str], stopped: Container[str]) -> None:
-        """`stopped` has the virtual hosts whose backlogs were small, and had only ceased to grow."""
+        """Record which virtual hosts lack memory for the unsent messages of their MQTT sessions.
+
+        `stopped` lists the hosts for which the previous measurement decided to block new messages, but not to drop
+        existing ones.
+        """
         self.count_memory(log)
         limits = self._context.quotas.backlog_limits()
         pending = log.count - self._context.quotas.retained.counts.total()
@@ -125,7 +152,7 @@ class BacklogSpace:
                 self._shortages.setdefault(host, []).append(Shortage(False, used, left))
 
     def problem(self, message: pb.Message) -> str:
-        """Return why a message with QoS 1 or 2 cannot be stored now; empty if it can."""
+        """Return the reason why there is no space for this QoS 1 or 2 message now, or "" if there is space."""
         problem = self.full.get(split(message.exchange)[0], "")
         return (
             problem if problem and any(map(self._must_wait, self._matching(message.exchange, message.address))) else ""
@@ -138,13 +165,20 @@ class BacklogSpace:
         is_trimmed = not feed.online and self._context.trims_offline()
         count = 0 if is_trimmed else feed.end - feed.first
         size = 0 if is_trimmed else feed.size(feed.first, feed.end)
-        return any((count if each.is_memory else size) >= each.left for each in self._shortages.get(feed.key.host, ()))
+        return any(
+            (count if short.is_memory else size) >= short.left for short in self._shortages.get(feed.key.host, ())
+        )
 
     def _matching(self, exchange: str, address: str) -> list[Feed[ClientSession]]:
         return self._feeds.matching(split(exchange)[0], swap_separators(address))
 
     def review(self, incoming: IncomingBatch, admission: Admission) -> None:
-        """Change what the log has admitted. MQTT clients wait before they publish, so it refuses only the others."""
+        """Update `admission`, which says which messages of a published batch the MQTT message log accepts.
+
+        A message is refused if there is no space to keep it for its subscribers. This does not apply to MQTT
+        publishers, because they have already waited for space. For a gRPC publisher, also record which messages no
+        session will store.
+        """
         messages = incoming.messages
         if self.full:
             is_trusted = messages.publisher.is_trusted

@@ -1,4 +1,4 @@
-"""Passes the messages of the log to the outboxes of sessions, within their limits, and stores their progress."""
+"""Passes the stored MQTT messages to the send queues of sessions, within their limits, and saves their progress."""
 
 import asyncio
 from collections import deque
@@ -23,13 +23,20 @@ from forebay.store.mqtt.wire.messages import Publication, sender_of
 from forebay.store.mqtt.wire.topics import swap_separators
 
 DELIVERIES_PER_TURN, MESSAGE_WORK = 20_000, 20
-"""Work after which the event loop gets a turn, and the number of deliveries that a message itself counts for."""
+"""Two values that control how often the dispatcher yields to the event loop.
+
+It yields after `DELIVERIES_PER_TURN` units of work. One delivery is one unit, and dispatching a message costs a further
+`MESSAGE_WORK` units.
+"""
 UNSTORED_BYTES = 150
-"""Estimated memory of a message that waits for its turn, without its content."""
+"""Estimated bytes of memory for a QoS 0 message that waits to be dispatched, without its content."""
 
 
 class Dispatcher:
-    """Serves one run of the log. `recover` and `run` raise `UnavailableError` when that ends."""
+    """Reads MQTT messages from the internal queue that stores them, and passes them to subscribers.
+
+    If that queue stops or restarts, `recover` and `run` raise `UnavailableError`.
+    """
 
     def __init__(
         self,
@@ -46,11 +53,14 @@ class Dispatcher:
         self.space = space
         self.trimmer = Trimmer(context, self.log, feeds, space, sessions, self.dropped)
         self.may_deliver = queue.may_deliver
-        """Returns whether this pod is certain to be the primary. If not, it calls its argument once it is."""
+        """A function that returns whether this pod is certainly still the primary, and so may deliver.
+
+        It takes a callback. If it returns False, it calls that callback as soon as deliveries may resume.
+        """
         self.assigned = 0
-        """The number of deliveries that connections have taken from their outboxes."""
+        """Running total of the messages that connections have taken from their sessions in order to send them."""
         self.unsaved: set[ClientSession] = set()
-        """Sessions whose outbox has changed."""
+        """The sessions whose unsent or unacknowledged messages have changed since their progress was last stored."""
         self._context = context
         self._queue = queue
         self._feeds = feeds
@@ -58,21 +68,27 @@ class Dispatcher:
         self._sessions = sessions
         self._records = FeedRecords(context, self.log)
         self._unstored: deque[tuple[int, bytes]] = deque()
-        """Messages with QoS 0, each with the position of the stored message that follows it."""
+        """QoS 0 messages that wait in memory to be dispatched, without being stored.
+
+        Each is paired with the position that the next stored message had, which keeps the two kinds in order.
+        """
         self._work = 0
         self._reading = False
         self._catching_up: deque[tuple[int, asyncio.Event]] = deque()
 
     @property
     def end(self) -> int:
-        """The position of the next message to be published."""
+        """The position in the MQTT message log that the next published message will get."""
         return self._queue.end
 
     async def recover(self) -> None:
-        """Rebuild the outboxes and the retained messages."""
+        """Rebuild the in-memory MQTT state from the stored message log.
+
+        This restores each session's unsent and unacknowledged messages, and each topic's retained message.
+        """
         table = self._context.table
         await table.flush()
-        stored = {each: PROGRESS.get(table, each.id) or Progress() for each in self._sessions}
+        stored = {client: PROGRESS.get(table, client.id) or Progress() for client in self._sessions}
         await Recovery(self.log, self._feeds, self._records, self.retained).run(stored)
         for session, progress in stored.items():
             for name, first, last in progress.snapshots:
@@ -84,11 +100,14 @@ class Dispatcher:
         await self.trimmer.run()
 
     def check_retained(self, message: pb.Message, size: int) -> None:
-        """Raise `MqttError` unless there is room to retain a message of this stored size."""
+        """Reserve quota for retaining a message that takes `size` bytes when stored.
+
+        Raises `MqttError` if there is no room.
+        """
         self.retained.reserve(sender_of(message).owner, swap_separators(message.address), size)
 
     def add_retained(self, session: ClientSession, name: str) -> None:
-        """Put the retained messages of a subscription in its outbox."""
+        """Queue the retained messages that match the subscription `name` for delivery to a session."""
         if self.retained.count:
             session.outbox.set_snapshot(name, self._snapshot(session, name, 0, self.retained.newest))
             if session.outbox.has_unsent:
@@ -96,17 +115,23 @@ class Dispatcher:
 
     def _snapshot(self, session: ClientSession, name: str, first: int, last: int) -> Snapshot:
         subscription = session.subscriptions[name]
-        scopes = tuple(each.scope for each in subscription.grants if each.until is None)
+        scopes = tuple(grant.scope for grant in subscription.grants if grant.until is None)
         return Snapshot(self.retained_lists, Selection(session.key.host, scopes), subscription.options, first, last)
 
     def pass_on(self, content: bytes) -> None:
-        """Dispatch a message with QoS 0 without storing it, after those that have been published to the log."""
+        """Queue a QoS 0 message for its subscribers without storing it.
+
+        It is dispatched after the messages that have already been published to the MQTT message log.
+        """
         self._unstored.append((self._queue.end, content))
         self._intake.pin(len(content) + UNSTORED_BYTES)
         self.log.work.set()
 
     async def run(self) -> None:
-        """Dispatch new messages, and load those that connections wait for."""
+        """Pass new MQTT messages to the sessions, and load from disk those that connections wait for.
+
+        It runs until the internal queue of MQTT messages stops.
+        """
         log = self.log
         while True:
             log.work.clear()
@@ -122,13 +147,13 @@ class Dispatcher:
                 await log.work.wait()
 
     async def catch_up(self) -> None:
-        """Wait until the messages that are stored by now have been dispatched."""
+        """Wait until all MQTT messages that are stored by now have been passed to their sessions."""
         if self._queue.unread or self._unstored or self._reading:
             self._catching_up.append((self._queue.end, done := asyncio.Event()))
             await done.wait()
 
     def stop(self) -> None:
-        """Store the progress, and release those who wait."""
+        """Stop dispatching: save each session's delivery progress, and wake the tasks waiting in `catch_up`."""
         self.save_all()
         while self._unstored:
             self._intake.pin(-len(self._unstored.pop()[1]) - UNSTORED_BYTES)
@@ -152,7 +177,11 @@ class Dispatcher:
             await self.trimmer.run()
 
     async def _dispatch_unstored(self, position: int) -> None:
-        """Dispatch the waiting messages that precede a position, but none that arrive meanwhile."""
+        """Pass waiting QoS 0 messages from memory to their subscribers.
+
+        Only the messages that were published before the stored message at the log position `position` are passed on.
+        Messages that arrive during this call wait for the next call.
+        """
         for _ in range(len(self._unstored)):
             if not self._unstored or self._unstored[0][0] > position:
                 break
@@ -174,7 +203,11 @@ class Dispatcher:
             self._context.drops["offline"] += missed
 
     async def _send(self, entries: Collection[Entry] = ()) -> None:
-        """Let the connections send, and only then release these entries and drop what exceeds the memory."""
+        """Make each connection that has new messages send them to its client.
+
+        Then release the dispatcher's references to the messages in `entries`, and drop unsent messages if they use too
+        much memory.
+        """
         woken = self._feeds.woken
         self._feeds.woken = {}
         delivered = self.assigned
@@ -191,21 +224,24 @@ class Dispatcher:
         await asyncio.sleep(0)
 
     def dropped(self, session: ClientSession, cause: Drop, count: int = 1) -> None:
-        """Count messages that a session will not receive."""
+        """Record that `count` messages for a session were dropped, and why."""
         if count:
             session.dropped += count
             self.unsaved.add(session)
             self._context.count_drops(session.key, cause, count)
 
     def save(self, session: ClientSession) -> None:
-        """Pass the progress of a session to the table."""
+        """Write a session's delivery progress to the session table, which stores it at its next flush."""
         if session in self.unsaved:
             self.unsaved.remove(session)
             if session.id:
                 PROGRESS.put_later(self._context.table, session.id, session.outbox.progress)
 
     def commit(self, session: ClientSession, done: Callable[[], None]) -> None:
-        """Call `done`, possibly at once, when the state of a session is durable."""
+        """Save a session's delivery progress, and call `done` once it is on disk.
+
+        For a session that is not persistent, `done` is called at once.
+        """
         if session.id:
             self.save(session)
             self._context.table.when_durable(done)
@@ -213,7 +249,10 @@ class Dispatcher:
             done()
 
     def save_all(self) -> None:
-        """Store the progress that nobody waits for, and remove the messages that nobody needs."""
+        """Save the delivery progress of every session that has changed.
+
+        Then delete the stored messages that no session needs any more.
+        """
         for session in list(self.unsaved):
             self.save(session)
         self.log.flush()

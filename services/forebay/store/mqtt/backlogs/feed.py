@@ -1,4 +1,7 @@
-"""The positions of the stored messages that match one filter. Its subscribers share them, and each has one index."""
+"""Defines `Feed`, the list of stored MQTT messages that match one topic filter.
+
+The list refers to each message by its position in the message log. The filter's subscribers share the list.
+"""
 
 from array import array
 from bisect import bisect_left
@@ -19,9 +22,12 @@ S = TypeVar("S")
 """The type of a session."""
 
 MESSAGE_BYTES, FEED_BYTES = 32, 1200
-"""Estimated memory of each."""
+"""Estimated bytes of memory for one message in a topic filter's message list (feed), and for the list itself."""
 _POSITION, _TOTAL, _DETAILS, _WIDTH = range(4)
-"""The numbers of a message. The total is the size of all so far; the details are its expiry, QoS and retain flag."""
+"""Column offsets within the row that a feed keeps for each message, and the width of a row.
+
+`_TOTAL` is the cumulative size up to the message. `_DETAILS` packs its expiry, QoS and retain flag.
+"""
 _MAX_EXPIRY = (1 << 61) - 1
 _HASH_BYTES = 4
 
@@ -31,22 +37,25 @@ def _hash(topic: str) -> bytes:
 
 
 def pack_details(entry: Entry, qos: int, retain: bool) -> int:
-    """Return the expiry, QoS and retain flag of a message as one number, which `FeedRecords` also store."""
+    """Pack a message's expiry time, QoS and retain flag into one integer.
+
+    `FeedRecords` saves the same integer on disk.
+    """
     return min(entry.expires_ms, _MAX_EXPIRY) << 3 | qos << 1 | retain
 
 
 def expiry_of(details: int) -> int:
-    """Return a part of `pack_details`."""
+    """Return the expiry in Unix milliseconds from a result of `pack_details`."""
     return details >> 3
 
 
 def is_retained(details: int) -> bool:
-    """Return a part of `pack_details`."""
+    """Return the retain flag from a result of `pack_details`."""
     return details & 1 == 1
 
 
 class Delivery(NamedTuple):
-    """A message for one session."""
+    """One MQTT message to send to one session, with its QoS, retain flag and subscription identifiers."""
 
     entry: Entry
     qos: int
@@ -54,28 +63,38 @@ class Delivery(NamedTuple):
     identifiers: tuple[int, ...]
 
     def merge(self, other: "Delivery") -> "Delivery":
-        """Combine the deliveries of one message for two subscriptions."""
+        """Merge two deliveries of the same message, which matches two subscriptions of one session.
+
+        The result has the higher QoS, and the subscription identifiers of both.
+        """
         identifiers = tuple(dict.fromkeys(self.identifiers + other.identifiers))
         return Delivery(self.entry, max(self.qos, other.qos), self.retain or other.retain, identifiers)
 
 
 @dataclass(slots=True, eq=False)
 class Reader(Generic[S]):
-    """The place of a subscription in a feed."""
+    """One subscription's read position in a feed, the shared list of stored messages that match its filter."""
 
     session: S
     options: Options
     feed: "Feed[S]"
     index: int = 0
-    """That of its next message."""
+    """The index of the reader's next message in the list of messages that match its filter (the feed)."""
     missed: int = 0
-    """The value of `Feed.missed` when its client disconnected."""
+    """How many QoS 0 messages had matched the topic filter when this subscriber's client went offline.
+
+    The difference from `Feed.missed` is the number that the client has missed since.
+    """
 
     def __lt__(self, other: "Reader[S]") -> bool:
         return self.options.identifier < other.options.identifier
 
     def delivery(self, entry: Entry, qos: int, retain: bool) -> Delivery:
-        """Apply the options of the subscription to a message."""
+        """Build the delivery of a stored message to this subscription.
+
+        The QoS is capped at the subscription's maximum. Its Retain As Published option and subscription identifier are
+        applied.
+        """
         options = self.options
         identifiers = (options.identifier,) if options.identifier else ()
         fields = entry, min(qos, options.qos), retain and options.retain_as_published, identifiers
@@ -83,21 +102,28 @@ class Reader(Generic[S]):
 
 
 class FeedKey(NamedTuple):
-    """What the subscriptions of a feed have in common."""
+    """The properties that subscriptions must have in common to share one list of pending messages (a feed)."""
 
     host: str
     filter: str
     scope: Scope
-    """The part of the filter that they may read."""
+    """The part of the topic filter that these subscribers are permitted to read."""
     acknowledged: bool
-    """Whether they have QoS 1 or 2. Otherwise the feed stays empty."""
+    """Whether the subscriptions have QoS 1 or 2, so that stored messages are kept until delivery.
+
+    For QoS 0 subscriptions, the list of pending messages stays empty.
+    """
     persistent: bool
     excluded: ClientKey | None
-    """The subscriber, if it does not want its own messages."""
+    """The subscriber whose own messages are left out (MQTT's No Local option), or None."""
 
 
 class Feed(Generic[S]):
-    """Lists the messages with QoS 1 or 2 from index `first` to `end`, and pins them until all readers are past."""
+    """The list of stored QoS 1 and 2 messages that match one topic filter, shared by its subscribers.
+
+    Its messages have the indexes from `first` up to `end`. Each subscription has its own cursor (`Reader`) into the
+    list. A message stays on disk until every cursor has moved past it.
+    """
 
     __slots__ = (
         "_base",
@@ -118,31 +144,47 @@ class Feed(Generic[S]):
     def __init__(self, key: FeedKey) -> None:
         self.key = key
         self.members = 0
-        """Its subscriptions, including those that a recovery has not reached. 0 for the rest that `close` leaves."""
+        """Number of subscriptions that share this message list, even if their cursors are not open yet.
+
+        It is 0 if this list is a copy that only holds the unread messages of removed subscriptions.
+        """
         self.missed = 0
-        """Messages with QoS 0 that have passed, and which offline readers have therefore missed."""
+        """Number of QoS 0 messages that have matched the feed, and which offline readers have therefore missed."""
         self.reset()
 
     def reset(self) -> None:
-        """Forget the readers and messages of the previous run of the log."""
+        """Remove all messages and subscriber cursors from this topic filter's message list.
+
+        This is done when the MQTT message log starts.
+        """
         self.readers: dict[S, Reader[S]] = {}
         self.online: dict[S, Reader[S]] = {}
         self.idle: dict[Reader[S], None] = {}
-        """The readers at `end`."""
+        """The subscribers' cursors that have reached the end of this topic filter's message list."""
         self.first = 0
         self.end = 0
         self._base = -1
-        """The index of the first row. One before `first` is kept for its total."""
+        """The index, in this message list, of the message that the first row of `_rows` describes.
+
+        `_rows` keeps one row before the first pending message, because sizes are computed from the running total in the
+        previous row.
+        """
         self._rows = array("Q", [0] * _WIDTH)
         self._topics = bytearray()
-        """A hash of the topic of each message from `first_named` on."""
+        """A hash of the topic of each message in this list, starting at the index `first_named`.
+
+        Earlier messages were recovered after a restart, and their topics are not known yet.
+        """
         self._rest: Feed[S] | None = None
-        """The copy that readers have taken with them since the last message."""
+        """A cached copy of this list's unread messages, made when a subscription was removed, or None.
+
+        Other subscriptions that are removed can reuse the copy, until a new message is added to this list.
+        """
         self._places: dict[int, int] = {}
-        """The number of readers at each index before `end`."""
+        """The number of subscribers' cursors at each index of this message list, omitting those at its end."""
 
     def open(self, reader: Reader[S], *, online: bool = False) -> None:
-        """Start a reader at the end."""
+        """Add a subscriber's cursor at the end of this message list, so that it gets only later messages."""
         reader.index = self.end
         reader.missed = self.missed
         self.readers[reader.session] = reader
@@ -151,13 +193,18 @@ class Feed(Generic[S]):
             self.online[reader.session] = reader
 
     def compact(self) -> None:
-        """Free the memory that its emptied dictionaries keep."""
+        """Free the memory that this message list's emptied dictionaries still occupy."""
         for emptied in self.online, self._places:
             if not emptied:
                 emptied.clear()
 
     def restore(self, log: MessageLog, messages: "array[int]") -> None:
-        """Fill an empty feed with pinned messages, given as the position, size and details of each in turn."""
+        """Fill this empty list with the pending messages that recovery has found for its topic filter.
+
+        The caller must already have added the references that keep these messages on disk. `messages` is a flat array
+        with three numbers for each message: its log position, its size, and its expiry, QoS and retain flag packed into
+        one.
+        """
         rows = self._rows
         rows.extend(messages)
         rows[_TOTAL::_WIDTH] = array("Q", accumulate(rows[_TOTAL::_WIDTH]))
@@ -165,7 +212,10 @@ class Feed(Generic[S]):
         log.feed_bytes[self.key.host] += MESSAGE_BYTES * self.end + (0 if self.members else FEED_BYTES)
 
     def reopen(self, reader: Reader[S], position: int) -> bool:
-        """Start a reader at a position of a restored feed, and return whether it has messages."""
+        """Place a subscriber's cursor at a log position, after recovery has refilled this message list.
+
+        Return whether the cursor has unread messages.
+        """
         if self.members:
             self.open(reader)
         reader.index = index = self._index_at(position)
@@ -180,14 +230,18 @@ class Feed(Generic[S]):
         return bisect_left(range(self.end), position, lo=self.first, key=self.position)
 
     def messages_from(self, position: int) -> Iterator[tuple[int, int, int]]:
-        """Return the position, size and details of each message from a position on."""
+        """Return each message from a log position on, as its position, size, and packed expiry, QoS and retain flag."""
         rows = self._rows
         at = (self._index_at(position) - self._base) * _WIDTH
         sizes = map(sub, rows[at + _TOTAL :: _WIDTH], rows[at + _TOTAL - _WIDTH :: _WIDTH])
         return zip(rows[at::_WIDTH], sizes, rows[at + _DETAILS :: _WIDTH], strict=True)
 
     def close(self, log: MessageLog, reader: Reader[S]) -> None:
-        """Remove a reader. It takes its unread messages with it, in a feed that no longer grows."""
+        """Remove a subscription's cursor (`reader`) from this list of pending messages.
+
+        The session must still receive the messages that it has not read. The cursor therefore moves to a copy of the
+        list, to which no new messages are added.
+        """
         if (index := reader.index) < self.end:
             if not self._rest or self._rest.first > index:
                 self._rest = self._split(log, index)
@@ -213,7 +267,10 @@ class Feed(Generic[S]):
         return rest
 
     def append(self, log: MessageLog, entry: Entry, qos: int, retain: bool, topic: str = "") -> list[Reader[S]]:
-        """Add a message, and return the readers that were idle. The topic is empty if it is unknown."""
+        """Add a message to this list, and return the subscribers' cursors that had no unread messages.
+
+        Pass an empty `topic` if the message's topic is not known.
+        """
         if topic:
             self._topics += _hash(topic)
         else:
@@ -231,7 +288,11 @@ class Feed(Generic[S]):
         return woken
 
     def read(self, log: MessageLog, reader: Reader[S], count: int = 1, size: int = 0) -> list[Delivery]:
-        """Return the next messages of a reader, each with a reference, until either limit is reached."""
+        """Return a subscriber's next unread messages, without advancing its cursor `reader`.
+
+        Reading stops after `count` messages, or once they reach `size` bytes. Each returned delivery holds a reference
+        that keeps its message in the message log.
+        """
         rows = self._rows
         host = self.key.host
         start = (reader.index - self._base) * _WIDTH
@@ -246,7 +307,10 @@ class Feed(Generic[S]):
         return found
 
     def move(self, log: MessageLog, reader: Reader[S], index: int) -> None:
-        """Advance a reader that is not idle."""
+        """Advance a subscriber's cursor, which must have unread messages, to `index` in this message list.
+
+        Messages that all cursors have passed are released.
+        """
         places = self._places
         previous = reader.index
         reader.index = index
@@ -279,24 +343,35 @@ class Feed(Generic[S]):
 
     @property
     def first_named(self) -> int:
-        """The index from which the topics are known. Those of restored messages are not, until `name`."""
+        """The index of the oldest message in this list from which on the topic of every message is known.
+
+        After a restart, the topics of recovered messages are unknown until they are filled in with `name`.
+        """
         return self.end - len(self._topics) // _HASH_BYTES
 
     def unnamed(self, log: MessageLog, reader: Reader[S], count: int) -> dict[int, Entry]:
-        """Return a reader's last messages of unknown topics by index, newest first, and each with a reference."""
+        """Return up to `count` of a subscriber's unread messages whose topics are not known yet, newest first.
+
+        The keys are indexes in this message list. Each value is a handle that keeps its message in the message log
+        until it is released.
+        """
         indexes = range(self.first_named - 1, reader.index - 1, -1)[:count]
         host = self.key.host
         return {at: log.entry_at(self.position(at), self.size(at, at + 1), self.expires_ms(at), host) for at in indexes}
 
     def name(self, index: int, topic: str) -> None:
-        """Record the topic of a message, if it is the last one of `unnamed`."""
+        """Record the topic of the message at `index`, which was recovered after a restart without its topic.
+
+        Topics must be supplied from the newest message to the oldest. A call that is out of this order is ignored.
+        """
         if self.first <= index == self.first_named - 1:
             self._topics[:0] = _hash(topic)
 
     def last_of(self, reader: Reader[S], topic: str, position: int) -> int | None:
-        """Return the position of a reader's last message of a topic, up to a position; -1 if there is none.
+        """Return the log position of the last message on `topic` that `reader` has not read, or -1.
 
-        Returns None if that depends on topics that are unknown.
+        Messages after the log position `position` are ignored. Return None if the answer is unknown, because the topics
+        of some recovered messages have not been loaded.
         """
         pattern = self.key.scope.pattern
         if pattern and not covers(pattern.split("/"), topic.split("/")):
@@ -316,20 +391,24 @@ class Feed(Generic[S]):
         return -1 if named <= reader.index else None
 
     def position(self, index: int) -> int:
-        """Return the position of a message in the log."""
+        """Return the position in the MQTT message log of the message at `index` in this list."""
         return self._rows[(index - self._base) * _WIDTH + _POSITION]
 
     def expires_ms(self, index: int) -> int:
-        """Return the expiry of a message; 0 for none."""
+        """Return when the message at `index` in this list expires, in Unix milliseconds; 0 for never."""
         return self._rows[(index - self._base) * _WIDTH + _DETAILS] >> 3
 
     def size(self, start: int, stop: int) -> int:
-        """Return the size of the messages between two indexes."""
+        """Return the total bytes of the messages from index `start` up to but excluding `stop`."""
         rows = self._rows
         return rows[(stop - 1 - self._base) * _WIDTH + _TOTAL] - rows[(start - 1 - self._base) * _WIDTH + _TOTAL]
 
     def index_after(self, start: int, count: int, size: int, before: float) -> int:
-        """Return the index that is `count` messages and `size` bytes further, but not past the position `before`."""
+        """Return the end of the shortest slice from `start` with at least `count` messages and `size` bytes.
+
+        The slice ends earlier if it reaches the end of this list, or a message whose log position is `before` or
+        higher.
+        """
 
         def is_enough(stop: int) -> bool:
             return self.position(stop) >= before or (stop - start >= count and self.size(start, stop) >= size)

@@ -1,8 +1,11 @@
-"""Stores which messages of the log wait in which feeds, so that a start need not read them.
+"""Saves which topic filters each undelivered MQTT message matches, so startup need not read it.
 
-A record covers a range of positions. For each message that it lists, it names all scopes whose sessions waited for it
-when their progress was last stored. That stays true whatever happens later, also under a release without such records.
-A recovery reads and matches every message that is not listed, so a record can be deleted at any time.
+Each saved record covers a range of positions in the message log. For each message that it lists, it names all topic
+filters whose sessions still needed the message when their progress was last saved. A record never becomes wrong, even
+if an older release that ignores these records runs in between.
+
+A record can be deleted at any time. Recovery reads every message that no record lists, and matches it against the
+subscriptions.
 """
 
 from collections.abc import Iterable, Sequence
@@ -17,56 +20,84 @@ from forebay.store.mqtt.records import FEEDS, FeedRecord, Row
 from forebay.store.mqtt.wire.messages import ClientKey
 
 RECORD_EFFORT = 2048
-"""New messages after which a record is due. This and the next count large messages several times."""
+"""Number of new MQTT messages after which the filters that the undelivered ones match are saved.
+
+The saved records spare the next startup from reading those messages. A large message counts as several, because it
+takes longer to read.
+"""
 MIN_EFFORT = 128
-"""Messages that are too few for a record."""
+"""Minimum number of undelivered MQTT messages for which their matching topic filters are saved.
+
+With fewer, the next startup simply reads the messages. A large message counts as several, because it takes longer to
+read.
+"""
 MAX_ROWS = 16_384
 CHECKS_PER_SAVE = 4
 RECORD_BYTES = 600
-"""Estimated memory of a record, without its value."""
+"""Estimated bytes of memory for one record of which messages wait for which topic filters, without its value."""
 
 
 def scope_label(key: FeedKey) -> str:
-    """Return the name of a feed in the records. It omits the options, because a subscription can change them."""
+    """Return the label under which a topic filter's message list (feed) is stored.
+
+    It omits the subscription options, because those can change.
+    """
     pattern, denied, expression = key.scope
     return "\0".join((key.host, pattern, *denied, "", *expression))
 
 
 def sender_label(sender: ClientKey) -> str:
-    """Return the label of the messages that a client has published, and does not want itself."""
+    """Return the text that identifies the publishing client of a message in a saved `FeedRecord`.
+
+    Recovery needs it for MQTT's No Local option, which withholds a client's own messages from it.
+    """
     return "\0".join(("", *sender))
 
 
 def recorded_spans(context: Context) -> list[range]:
-    """Return the positions that each record covers, in ascending order."""
+    """Return the range of message log positions that each saved `FeedRecord` covers, in ascending order.
+
+    A `FeedRecord` lists undelivered MQTT messages with the topic filters that they match.
+    """
     return sorted(FEEDS.keys(context.table), key=lambda span: (span.start, span.stop))
 
 
 class FeedRecords:
-    """Serves one run of the log. Nothing is written while the subscribers keep up."""
+    """Saves which topic filters each undelivered MQTT message matches.
+
+    After a restart, recovery can then restore the subscribers' pending messages without reading the messages
+    themselves. Nothing is saved while the subscribers receive their messages promptly.
+    """
 
     def __init__(self, context: Context, log: MessageLog) -> None:
         self._table = context.table
         self._log = log
         self._spans: dict[range, int | None] = dict.fromkeys(recorded_spans(context))
-        """For each record, the number of stored messages at which half of those that it lists can be gone."""
+        """The saved records of undelivered messages, by the range of log positions that each one covers.
+
+        The value is a threshold: once the range has no more stored messages than this, the record is checked for
+        shrinking. With None, it is checked regardless.
+        """
         self._unchecked: list[range] = []
         self._checked_removals = -1
         self.end = max((span.stop for span in self._spans), default=0)
-        """The position from which nothing is recorded."""
+        """The message log position up to which the topic filter matches of messages have been saved."""
         log.record_bytes = sum(map(self._memory, self._spans))
 
     @property
     def spans(self) -> list[range]:
-        """The positions that each record covers, in ascending order."""
+        """The message log ranges for which the topic filter matches of messages are saved, in ascending order."""
         return list(self._spans)
 
     def read(self, span: range) -> FeedRecord:
-        """Return a record."""
+        """Read which topic filters the undelivered messages in this range of the message log match."""
         return FEEDS.read(self._table, span)
 
     def save(self, unrecorded: Unrecorded) -> None:
-        """Record new messages, and shrink old records. The table must have the present progress of all sessions."""
+        """Save which topic filters new undelivered messages match, and prune deleted ones from old records.
+
+        Write the delivery progress of all sessions to the session table before calling this.
+        """
         if unrecorded.effort >= RECORD_EFFORT:
             self._record_new(unrecorded)
         if not self._unchecked and self._checked_removals != self._log.removals:
@@ -99,7 +130,10 @@ class FeedRecords:
             unrecorded.own = own
 
     def append(self, rows: Sequence[Row]) -> None:
-        """Record all rows of some messages from `end` on, in ascending order."""
+        """Save records of which topic filters some messages wait for, and advance `end` past them.
+
+        `rows` must be in ascending order from `end` on, and include every row of each message.
+        """
         part: list[Row] = []
         for position, of_message in groupby(rows, itemgetter(0)):
             part += of_message
@@ -128,7 +162,7 @@ class FeedRecords:
         self._spans[span] = count - (len({row[0] for row in rows}) + 1) // 2
 
     def delete(self, span: range) -> None:
-        """Remove a record."""
+        """Delete the saved topic filter matches of the messages in this range of the message log."""
         self._log.record_bytes -= self._memory(span)
         FEEDS.delete(self._table, span)
         del self._spans[span]

@@ -1,4 +1,8 @@
-"""The feeds of all subscriptions, indexed by filter. A message costs the same however many sessions are offline."""
+"""Finds the MQTT subscriptions that match a message, and adds it to their lists of pending messages.
+
+Subscriptions with the same topic filter share one list, called a feed. The work for each message therefore does not
+grow with the number of offline sessions.
+"""
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
@@ -16,35 +20,48 @@ from forebay.store.mqtt.wire.packets import Options
 from forebay.store.mqtt.wire.topics import TopicTree
 
 BYTES_PER_READ = 4096
-"""Content that takes about as long to read as another message."""
+"""Bytes of content that count as one extra message when estimating the time to read from disk."""
 
 
 @dataclass(slots=True)
 class Unrecorded:
-    """What has happened since the last of the `FeedRecords`."""
+    """The changes to the per-filter message lists (feeds) that have not been saved in `FeedRecords` yet."""
 
     feeds: set[Feed[ClientSession]] = field(default_factory=set)
-    """Those that may have later messages."""
+    """The per-filter message lists (feeds) that may have gained messages since they were last saved."""
     own: list[tuple[int, ClientKey]] = field(default_factory=list)
-    """The position and sender of each message that a subscription of that sender has excluded."""
+    """The messages that were not delivered to their own sender, because of MQTT's No Local option.
+
+    Each item is the message's log position and its sender.
+    """
     effort: int = 0
-    """That of reading the new messages again, in small messages."""
+    """The estimated work to rebuild the unsaved message lists after a restart.
+
+    The unit is the work of reading one small message from disk.
+    """
 
 
 def feed_key(session: ClientSession, name: str, scope: Scope, options: Options) -> FeedKey:
-    """Return the key for a part of the filter `name`."""
+    """Return the key that selects the shared message list (feed) for a session's subscription.
+
+    `scope` is the readable part of the topic filter `name`.
+    """
     excluded = session.key if options.no_local else None
     return FeedKey(session.key.host, name, scope, options.qos > 0, bool(session.id), excluded)
 
 
 class Feeds:
-    """They route from the start, but take messages only after `reset`."""
+    """The lists of pending messages (feeds) of all subscriptions, indexed by topic filter.
+
+    Topics can be matched against the filters at once. Messages can be added only after `reset` has supplied the MQTT
+    message log.
+    """
 
     def __init__(self, routes_changed: Callable[[], None], find_session: FindSession, memory: Quota) -> None:
         self.woken: dict[ClientSession, None] = {}
         """The connected sessions that have something new to send."""
         self.grown: set[Feed[ClientSession]] = set()
-        """The feeds whose sessions may have exceeded their limits."""
+        """The per-filter message lists that have grown, so that their sessions may have exceeded their limits."""
         self.unrecorded = Unrecorded()
         self._log: MessageLog
         self._routes_changed = routes_changed
@@ -55,11 +72,14 @@ class Feeds:
 
     @property
     def position(self) -> int:
-        """The position from which no message has been distributed."""
+        """The position in the MQTT message log of the next message to be passed to the subscribers."""
         return self._log.next
 
     def reset(self, log: MessageLog) -> None:
-        """Begin a run of the log. Each reader must then be opened again."""
+        """Clear the pending messages of every topic filter, and switch to `log` as the MQTT message log.
+
+        This also removes the read cursors of all subscriptions, so the caller must open them again.
+        """
         self._log = log
         self.woken = {}
         self.grown = set()
@@ -68,7 +88,11 @@ class Feeds:
             feed.reset()
 
     def join(self, session: ClientSession, name: str, scope: Scope, options: Options) -> Reader[ClientSession]:
-        """Return a reader, not yet opened, for a part of the filter `name`."""
+        """Register a session's subscription to the topic filter `name`, and return a cursor to read it.
+
+        `scope` is the part of the filter that the client is permitted to read. The cursor receives nothing until it has
+        been opened.
+        """
         key = feed_key(session, name, scope, options)
         if (feed := self._by_key.get(key)) is None:
             feed = self._by_key[key] = Feed(key)
@@ -80,7 +104,10 @@ class Feeds:
         return Reader(session, options, feed)
 
     def leave(self, reader: Reader[ClientSession]) -> None:
-        """Close an open reader. Its session still receives the messages so far."""
+        """Remove a subscription's cursor from its topic filter's list of pending messages.
+
+        The session still receives the messages that were already listed for it.
+        """
         feed = reader.feed
         key = feed.key
         feed.close(self._log, reader)
@@ -98,11 +125,11 @@ class Feeds:
             self._memory.add(key.host, 0, -self._filter_bytes(key))
 
     def _filter_bytes(self, key: FeedKey) -> int:
-        """Return the memory of a feed that is not in the tree."""
+        """Return the bytes of memory that adding a message list (feed) for this key's topic filter would take."""
         return FILTER_BYTES + LEVEL_BYTES * self._tree.missing_levels(key.host, key.scope.pattern)
 
     def matching(self, host: str, topic: str) -> list[Feed[ClientSession]]:
-        """Return the feeds of the filters that match a topic."""
+        """Return the lists of pending messages (feeds) of the subscriptions that match and may read a topic."""
         return [
             feed
             for siblings in self._tree.filters_matching(host, topic)
@@ -111,7 +138,10 @@ class Feeds:
         ]
 
     def distribute(self, entry: Entry, message: Publication) -> tuple[int, int]:
-        """Pass a message to its subscribers. Returns a measure of the work, and how many offline ones miss it."""
+        """Pass a message to the MQTT sessions that subscribe to its topic.
+
+        Returns a measure of the work done, and the number of offline subscribers that miss the message.
+        """
         if message.recipients is not None:
             reached = pass_to_recipients(self._log, entry, message.recipients, self._find_session)
             self.woken |= {session: None for session in reached if session.connection}
@@ -166,14 +196,19 @@ class Feeds:
         feed.missed += 1
         for session, reader in feed.online.items():
             delivery = reader.delivery(entry, 0, message.retain)
-            is_stored = storing and any(session in each.readers for each in storing)
+            is_stored = storing and any(session in other.readers for other in storing)
             if not is_stored or delivery.identifiers or delivery.retain:
                 session.outbox.add_transient(delivery)
                 self.woken[session] = None
 
 
 def has_addressee(feed: Feed[ClientSession], topic: str) -> bool:
-    """Return whether a matching topic is meant for a connected reader. Other readers of a wildcard only observe it."""
+    """Return whether a message on `topic` is meant specifically for a connected subscriber in `feed`.
+
+    If the feed's topic filter has no wildcard, any connected subscriber counts. With a wildcard, a subscriber counts
+    only if its client ID or device name is one of the topic's levels. Other wildcard subscribers are assumed to be only
+    monitoring the topic.
+    """
     if "+" not in feed.key.filter and "#" not in feed.key.filter:
         return bool(feed.online)
     names = set(topic.split("/")) - {""}
@@ -181,25 +216,30 @@ def has_addressee(feed: Feed[ClientSession], topic: str) -> bool:
 
 
 def readers_of(session: ClientSession) -> Iterator[Reader[ClientSession]]:
-    """Yield the readers of all its subscriptions."""
+    """Yield the read cursors of all of a session's subscriptions."""
     for subscription in session.subscriptions.values():
         yield from subscription.readers
 
 
 def missed_by(session: ClientSession) -> int:
     """Return the number of messages with QoS 0 that a session has missed since it went offline."""
-    return sum(each.feed.missed - each.missed for each in readers_of(session) if session not in each.feed.online)
+    return sum(
+        reader.feed.missed - reader.missed for reader in readers_of(session) if session not in reader.feed.online
+    )
 
 
 def set_online(session: ClientSession) -> None:
-    """Start passing messages with QoS 0 to a session."""
+    """Start passing QoS 0 messages to a session whose client has connected.
+
+    The messages that it missed while offline are counted as dropped.
+    """
     session.dropped += missed_by(session)
     for reader in readers_of(session):
         reader.feed.online[session] = reader
 
 
 def set_offline(session: ClientSession) -> None:
-    """Stop that, and count from now what the session misses."""
+    """Stop passing QoS 0 messages to a session, and start counting those that it misses."""
     for reader in readers_of(session):
         reader.feed.online.pop(session, None)
         reader.feed.compact()

@@ -12,7 +12,10 @@ from forebay.store.queueing.publishing.router import Admitted
 
 
 class LogAdmission:
-    """The `AdmissionRule` of `MQTT_LOG`. `check_retained` is given a message and its size, and raises `MqttError`."""
+    """An `AdmissionRule` that decides which published messages are stored for MQTT subscribers.
+
+    The callback `check_retained` is given a retained message and its size, and must raise `MqttError` to refuse it.
+    """
 
     def __init__(self, space: BacklogSpace, check_retained: Callable[[pb.Message, int], None]) -> None:
         self.active = False
@@ -20,7 +23,10 @@ class LogAdmission:
         self._check_retained = check_retained
 
     def review(self, incoming: IncomingBatch, admitted: Admitted) -> None:
-        """See `AdmissionRule`."""
+        """Apply the MQTT limits on undelivered and retained messages to a batch before it is stored.
+
+        `admitted` says which messages each destination queue accepts. This updates the entry for the MQTT message log.
+        """
         for queue, admission in admitted:
             if queue.spec.name == MQTT_LOG:
                 self._space.review(incoming, admission)

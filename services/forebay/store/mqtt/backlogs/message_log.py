@@ -1,7 +1,8 @@
-"""The messages that MQTT sessions wait for or that are retained, stored once in an internal queue.
+"""The MQTT message log: an internal queue that stores each undelivered or retained MQTT message once.
 
-A message stays on disk while it is pinned: by each feed that lists its position, by the topic that retains it, and by
-its `Entry`, which exists only while the message is about to be delivered.
+Messages are reference-counted, and stay on disk while they have a reference (a pin). References are held by each topic
+filter's list of pending messages, by the topic that retains the message, and by an `Entry`, the handle that exists
+while the message is being delivered.
 """
 
 import asyncio
@@ -25,48 +26,64 @@ CALLBACK_BYTES = 400
 
 @dataclass(slots=True, eq=False)
 class Entry:
-    """A message that is in use."""
+    """A reference-counted handle to a message that is being dispatched or delivered."""
 
     position: int
     size: int
     expires_ms: int
     host: str
     unstored: Publication | None = None
-    """The message itself if it is not in the log. `position` is then that of the message before it."""
+    """The content of a message that is kept only in memory; None if it is stored in the message log.
+
+    A message in memory has no log position of its own. Its `position` is that of the last stored message before it.
+    """
     references: int = 1
     on_removal: Callable[[], None] | None = None
     damaged: bool = False
 
 
 class MessageLog:
-    """One run of the queue. `cache_bytes` returns the memory for prepared messages."""
+    """The log of stored MQTT messages, which is kept in an internal queue of the Store.
+
+    This object is valid only until that queue stops. `cache_bytes` returns the memory limit for the cache of decoded
+    messages.
+    """
 
     def __init__(self, queue: RunningQueue, cache_bytes: Callable[[], int]) -> None:
         self.next = 0
-        """The position from which no message has been passed to the sessions."""
+        """The log position of the next message to be passed to the sessions."""
         self.count = 0
         self.sizes: Counter[str] = Counter()
-        """The stored bytes of each virtual host."""
+        """The total size in bytes of the stored MQTT messages, by virtual host."""
         self.feed_bytes: Counter[str] = Counter()
-        """The memory of the feeds of each virtual host, which they maintain."""
+        """Bytes of memory used by the per-filter message lists (feeds), by virtual host. They keep it up to date."""
         self.record_bytes = 0
-        """The memory of the `FeedRecords`, which they maintain."""
+        """Bytes of memory used by `FeedRecords`, which tracks the saved lists of undelivered messages.
+
+        `FeedRecords` updates this count.
+        """
         self.removals = 0
-        """The number of flushes that have removed something."""
+        """A counter that increases whenever `flush` deletes messages from the MQTT message log."""
         self.in_flight = 0
-        """The unacknowledged deliveries of all outboxes, which they maintain."""
+        """Number of unacknowledged deliveries of all sessions. Each session's `Outbox` keeps it up to date."""
         self.work = asyncio.Event()
-        """Set when `read` or `load` has something to do."""
+        """Event that wakes the dispatcher when `read` has new messages, or `load` has requests to serve."""
         self.stored = queue.stored
-        """Returns the positions in a range before `next` that still have a message."""
+        """Function that takes a range of log positions, and returns those that still hold a message.
+
+        The range must lie before the position `next`.
+        """
         self._queue = queue
         self._cache_bytes = cache_bytes
         self._cache: OrderedDict[int, tuple[Publication, int]] = OrderedDict()
-        """Messages and their memory, by position."""
+        """Cache of decoded messages by log position, each with its estimated bytes of memory."""
         self._cached = self._references = self._unstored_bytes = self._removed_bytes = 0
         self._entries: dict[int, Entry] = {}
         self._further_pins: dict[int, int] = {}
-        """A message with a single pin, as in most backlogs, is not listed."""
+        """The reference count minus one of each stored message, by log position.
+
+        The references (pins) keep a message on disk. Most messages have just one, and are not listed.
+        """
         self._on_removal: dict[int, Callable[[], None]] = {}
         self._removed: list[int] = []
         self._flush_waits = False
@@ -80,34 +97,51 @@ class MessageLog:
 
     @property
     def index_bytes(self) -> int:
-        """Estimated memory for finding the stored messages."""
+        """Estimated bytes of memory for the data structures that track the stored MQTT messages."""
         pins = PIN_BYTES * len(self._further_pins) + CALLBACK_BYTES * len(self._on_removal)
         return self.feed_bytes.total() + self.record_bytes + pins + self._queue.shelf_memory_bytes
 
     def entry_bytes(self) -> int:
-        """Estimate the memory of the messages in use, except those in flight."""
+        """Estimate the bytes of memory for messages that are about to be sent to MQTT sessions.
+
+        Deliveries that are sent but unacknowledged are not counted.
+        """
         references = self._references - self.in_flight
         entries = min(len(self._entries), references)
         return ENTRY_BYTES * entries + REFERENCE_BYTES * references + self._unstored_bytes
 
     async def read(self) -> list[tuple[Entry, Publication]]:
-        """Return the next messages, each with one reference."""
+        """Read the next stored MQTT messages, and return each as a handle with its decoded content.
+
+        Each handle has one reference, which the caller must release.
+        """
         return self._enter(await self._queue.read(READ_MESSAGES, READ_BYTES, shelve=True))
 
     async def skip_stored(self) -> range:
-        """Move `next` to the end. Each message in the returned range then needs `adopt` or `read_skipped`."""
+        """Skip all unread messages in the log without reading them, and return their range of positions.
+
+        The caller must then pass every skipped message to either `adopt` or `read_skipped`.
+        """
         skipped = await self._queue.skip_unread()
         self.next = skipped.stop
         return skipped
 
     def adopt(self, within: range, count: int, sizes: Counter[str]) -> None:
-        """Give one pin each to skipped messages, without reading them. `sizes` has their bytes by virtual host."""
+        """Keep `count` messages that `skip_stored` has skipped, by giving each one a reference.
+
+        They are not read from disk.
+
+        `within` is their range of log positions, and `sizes` has their total bytes for each virtual host.
+        """
         self._queue.shelve_unread(within, count, sizes.total())
         self.count += count
         self.sizes.update(sizes)
 
     async def read_skipped(self, positions: Iterable[int]) -> AsyncIterator[list[tuple[Entry, Publication]]]:
-        """Like `read`, for skipped messages in ascending order."""
+        """Read messages that `skip_stored` passed over, and yield them in batches.
+
+        The log `positions` must be ascending. Each message comes with a handle that holds one reference to it.
+        """
         remaining = iter(positions)
         batch: list[int] = []
         while batch := [*batch, *islice(remaining, READ_MESSAGES - len(batch))]:
@@ -130,13 +164,19 @@ class MessageLog:
         return found
 
     def unstored_entry(self, message: Publication, size: int) -> Entry:
-        """Return an entry with one reference for a message that stays in memory."""
+        """Return a handle (`Entry`) for a message that is kept only in memory, and is not written to the log.
+
+        The handle starts with one reference.
+        """
         self._references += 1
         self._unstored_bytes += size + CACHED_BYTES
         return Entry(self.next - 1, size, message.expires_ms, message.sender.host, message)
 
     def entry_at(self, position: int, size: int, expires_ms: int, host: str) -> Entry:
-        """Return a new reference to a pinned message."""
+        """Return a reference-counted handle to the stored message at a log position, adding one reference.
+
+        Another reference must already keep that message on disk.
+        """
         self._references += 1
         if entry := self._entries.get(position):
             entry.references += 1
@@ -146,13 +186,16 @@ class MessageLog:
         return entry
 
     def hold(self, entry: Entry) -> Entry:
-        """Add a reference."""
+        """Increase the reference count of a stored message's handle, and return the handle."""
         entry.references += 1
         self._references += 1
         return entry
 
     def release(self, entry: Entry) -> None:
-        """Remove a reference."""
+        """Decrease the reference count of a stored message's handle.
+
+        At zero, the handle no longer keeps the message on disk.
+        """
         entry.references -= 1
         self._references -= 1
         if entry.references:
@@ -166,11 +209,11 @@ class MessageLog:
         self.unpin(entry.position, entry.size, entry.host)
 
     def pin(self, position: int) -> None:
-        """Add a pin to a message that has one."""
+        """Add a reference (pin) that keeps a message on disk. The message must already have one."""
         self._further_pins[position] = self._further_pins.get(position, 0) + 1
 
     def unpin(self, position: int, size: int, host: str) -> None:
-        """Remove a pin. After the last one, `flush` removes the message from disk."""
+        """Remove a reference (pin) that keeps a message on disk. After the last one, `flush` deletes the message."""
         if further := self._further_pins.pop(position, 0):
             if further > 1:
                 self._further_pins[position] = further - 1
@@ -185,7 +228,11 @@ class MessageLog:
             self._on_removal.pop(position)()
 
     def flush(self) -> None:
-        """Acknowledge the released messages, oldest first. If some were never read, `load` may do that later."""
+        """Delete the messages that have no references left from disk, oldest first.
+
+        Deleting a message requires its ID. If some IDs must first be read from disk, the deletion is postponed until
+        `load` runs.
+        """
         if self._removed and not self._queue.ended:  # Otherwise, the next run finds that nothing refers to them.
             self._flush_waits = not self._queue.can_remove(self._removed)
             if self._flush_waits:
@@ -197,20 +244,23 @@ class MessageLog:
         self._removed_bytes = 0
 
     def cached(self, entry: Entry) -> Publication | None:
-        """Return a message if it is in memory."""
+        """Return the decoded message for a handle if it is in memory, or None if it must be read from disk."""
         if entry.unstored:
             return entry.unstored
         cached = self._cache.get(entry.position)
         return cached[0] if cached else None
 
     def request(self, entries: Iterable[Entry], done: Callable[[], None]) -> None:
-        """Call `done` when at least the first of these messages is cached, or is known to be damaged."""
+        """Ask for these messages to be loaded from disk into the cache.
+
+        `done` is called once at least the first message is loaded or found to be damaged.
+        """
         if done not in self._requests:
             self._requests[done] = list(islice(entries, READ_MESSAGES))
             self.work.set()
 
     async def load(self) -> None:
-        """Serve the requests so far."""
+        """Read the messages passed to `request` from disk into the cache, and call each request's callback."""
         for done in list(self._requests):
             self._trim_cache()
             await self._load(self._requests.pop(done))

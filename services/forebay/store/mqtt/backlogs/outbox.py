@@ -1,4 +1,7 @@
-"""The messages of one session that are unsent or unacknowledged, and the record from which they are restored."""
+"""Tracks one MQTT session's unsent and unacknowledged messages.
+
+It also builds the progress record from which they are restored after a restart.
+"""
 
 from collections import deque
 from collections.abc import Container
@@ -16,11 +19,15 @@ if TYPE_CHECKING:
 
 MAX_PACKET_ID = 65_535
 _NO_MESSAGES: deque[Delivery] = deque(maxlen=0)
-"""Shared by the outboxes that need no queue, since even an empty one is larger than the rest of an outbox."""
+"""An empty deque that all sessions without QoS 0 messages share, because even an empty deque is large."""
 
 
 class Outbox:
-    """Each delivery has a reference to its entry. Those of `take` pass to the caller."""
+    """An MQTT session's unsent and unacknowledged messages.
+
+    Each delivery holds a reference that keeps its message in the message log. The caller of `take` becomes responsible
+    for releasing that reference.
+    """
 
     __slots__ = (
         "_log",
@@ -38,16 +45,19 @@ class Outbox:
         self.backlog = Backlog(log, cursor)
         self.last_id = last_id
         self.in_flight: dict[int, Delivery | None] = {}
-        """By packet identifier, oldest first. None while PUBCOMP is awaited."""
+        """The unacknowledged deliveries by packet identifier, oldest first.
+
+        A value is None while PUBCOMP is awaited.
+        """
         self.in_flight_bytes = 0
         self.held_back: HeldBack | None = None
-        """The first messages of `transient`, as far as they have been found to wait for others."""
+        """The session's oldest QoS 0 messages that wait for an earlier message on their topic, or None."""
         self._log = log
         self.transient = _NO_MESSAGES
-        """The messages with QoS 0, which only a connected client has."""
+        """The session's unsent QoS 0 messages. They are kept only while the client is connected."""
         self._transient_bytes = 0
         self.snapshots: dict[str, Snapshot] = {}
-        """By filter. They are sent in turn."""
+        """The unsent retained messages of each subscription, by filter. They are sent one filter after another."""
 
     @property
     def unsent(self) -> int:
@@ -56,20 +66,26 @@ class Outbox:
 
     @property
     def _unsent_retained(self) -> int:
-        return sum(each.count for each in self.snapshots.values())
+        return sum(snapshot.count for snapshot in self.snapshots.values())
 
     @property
     def size_bytes(self) -> int:
-        """Size of the unsent messages, without retained ones, which have their own limit."""
+        """Size of the session's unsent messages in bytes.
+
+        Retained messages are not counted, because they have their own limit.
+        """
         return self.backlog.size_bytes + self._transient_bytes
 
     @property
     def has_unsent(self) -> bool:
-        """Whether `take` may be called."""
+        """Whether the outbox has unsent messages, so that `take` may be called."""
         return bool(self.backlog.heads or self.transient or self.snapshots)
 
     def add_transient(self, delivery: Delivery) -> None:
-        """Append a message with QoS 0, once for each matching subscription."""
+        """Add a QoS 0 message to the session's unsent ones.
+
+        Call it once for each matching subscription: repeated calls for the same message are merged into one delivery.
+        """
         transient = self.transient
         if transient and transient[-1].entry is delivery.entry:
             transient[-1] = transient[-1].merge(delivery)
@@ -80,7 +96,10 @@ class Outbox:
             self._transient_bytes += self._log.hold(delivery.entry).size
 
     def set_snapshot(self, name: str, snapshot: Snapshot | None) -> None:
-        """Replace the unsent retained messages of a filter."""
+        """Set the retained messages that the subscription with the topic filter `name` has yet to receive.
+
+        `snapshot` replaces any earlier set. With None, the subscription has no retained messages left to receive.
+        """
         self.snapshots.pop(name, None)
         self.held_back = None
         if snapshot and snapshot.peek() is not None:
@@ -89,17 +108,23 @@ class Outbox:
             self.snapshots[name] = snapshot
 
     def pause(self) -> None:
-        """Free the memory that only a connected client needs."""
+        """Free the cached pages of the session's unsent retained messages, because its client is offline."""
         for snapshot in self.snapshots.values():
             snapshot.pause()
 
     def resume(self) -> None:
-        """Prepare for a client that has been offline."""
+        """Handle a client's reconnection, for the subscriptions that still have unsent retained messages.
+
+        They will also get the retained QoS 0 messages that were published while the client was offline.
+        """
         for snapshot in self.snapshots.values():
             snapshot.include_missed()
 
     def take(self, count: int, size: int) -> list[Delivery]:
-        """Remove the next messages to send, and no more once either limit is reached."""
+        """Remove and return the session's next messages to send.
+
+        It takes no more messages once it has `count` of them, or `size` bytes.
+        """
         if self.snapshots and (retained := self._take_retained()):
             return [retained]
         if self.transient or (self.snapshots and self.backlog.heads):
@@ -107,7 +132,10 @@ class Outbox:
         return self.backlog.take_many(count, size) if self.backlog.heads else []
 
     def _take_retained(self) -> Delivery | None:
-        """Return the next retained message, unless an older one waits, which must not follow its topic's value."""
+        """Remove and return the session's next unsent retained message.
+
+        Return None if there is none, or if the session has an older ordinary message that must be sent first.
+        """
         heads = self.backlog.heads
         oldest = min(heads[0][0] if heads else inf, self.transient[0].entry.position if self.transient else inf)
         while self.snapshots:
@@ -138,7 +166,10 @@ class Outbox:
         return self.take_transient_at(0)
 
     def take_transient_at(self, index: int) -> Delivery:
-        """Remove a message with QoS 0, possibly out of turn, and return it with its reference."""
+        """Remove and return the QoS 0 message at `index` among the unsent ones, even if it is not the first.
+
+        The caller takes over its reference in the message log.
+        """
         delivery = self.transient[index]
         del self.transient[index]
         self._transient_bytes -= delivery.entry.size
@@ -147,7 +178,10 @@ class Outbox:
         return delivery
 
     def trim(self, max_count: int, max_bytes: int) -> int:
-        """Drop the oldest messages beyond these limits, first those with QoS 0. Returns their number."""
+        """Drop the session's oldest unsent messages beyond these limits, and return their number.
+
+        Messages with QoS 0 are dropped first.
+        """
         count = self.backlog.count + len(self.transient) - max_count
         size = self.size_bytes - max_bytes
         dropped = 0
@@ -159,11 +193,17 @@ class Outbox:
 
     @property
     def weight(self) -> int:
-        """An upper bound on the memory that `shed` can free."""
+        """An upper bound on the bytes of memory that the session's unsent QoS 0 messages use.
+
+        The method `shed` frees this memory by dropping messages.
+        """
         return self._transient_bytes + CACHED_BYTES * len(self.transient)
 
     def shed(self, weight: float) -> int:
-        """Drop old messages with QoS 0 of this weight. Returns their number."""
+        """Drop the session's oldest unsent QoS 0 messages until about `weight` bytes of memory are freed.
+
+        Return the number of dropped messages.
+        """
         dropped = 0
         while weight > 0 and self.transient:
             entry = self._take_transient().entry
@@ -173,7 +213,10 @@ class Outbox:
         return dropped
 
     def drop_transient(self, *, only_stored: bool = False) -> int:
-        """Drop the messages with QoS 0, or those of them that take space in the log. Returns their number."""
+        """Drop the session's unsent QoS 0 messages, and return how many were dropped.
+
+        With `only_stored`, keep those that are only in memory, and so use no disk space.
+        """
         before = len(self.transient)
         for delivery in [self._take_transient() for _ in range(before)]:
             if only_stored and delivery.entry.unstored:
@@ -191,13 +234,20 @@ class Outbox:
                 return self.last_id
 
     def start(self, packet_id: int, delivery: Delivery) -> None:
-        """Keep a message and its reference until `settle`."""
+        """Record a delivery as unacknowledged under a packet identifier.
+
+        Its message stays referenced until `settle`.
+        """
         self.in_flight[packet_id] = delivery
         self.in_flight_bytes += delivery.entry.size
         self._log.in_flight += 1
 
     def settle(self, packet_id: int, *, awaits_completion: bool = False) -> None:
-        """Release a message in flight, and its identifier too unless PUBCOMP is still to come."""
+        """Remove the message that was sent with `packet_id` from the session's unacknowledged messages.
+
+        With `awaits_completion`, the packet identifier stays in use until the client completes the QoS 2 exchange with
+        PUBCOMP.
+        """
         if delivery := self.in_flight[packet_id]:
             self.in_flight_bytes -= delivery.entry.size
             self._log.in_flight -= 1
@@ -210,8 +260,8 @@ class Outbox:
                 self.in_flight.clear()  # A dictionary otherwise keeps the memory of its largest size.
 
     def clear(self) -> int:
-        """Release every message, and return their number."""
-        held = [packet_id for packet_id, each in self.in_flight.items() if each]
+        """Drop all of the session's unsent and unacknowledged messages, and return their number."""
+        held = [packet_id for packet_id, delivery in self.in_flight.items() if delivery]
         for packet_id in held:
             self.settle(packet_id)
         retained = self._unsent_retained
@@ -219,10 +269,10 @@ class Outbox:
         return len(held) + retained + self.shed(inf) + self.backlog.clear()
 
     def progress(self) -> Progress:
-        """Return its stored form."""
+        """Return the record from which the session's unsent and unacknowledged messages are restored."""
         in_flight = [
-            (number, each.entry.position, *each[1:]) if each else (number, -1, 2, False, ())
-            for number, each in self.in_flight.items()
+            (number, item.entry.position, *item[1:]) if item else (number, -1, 2, False, ())
+            for number, item in self.in_flight.items()
         ]
-        snapshots = [(name, each.first, each.last) for name, each in self.snapshots.items()]
+        snapshots = [(name, snapshot.first, snapshot.last) for name, snapshot in self.snapshots.items()]
         return Progress(self.backlog.cursor, self.last_id, in_flight, snapshots)

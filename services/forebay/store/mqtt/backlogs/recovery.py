@@ -1,4 +1,7 @@
-"""Rebuilds the feeds, outboxes and retained messages for a run of the log, reading only what no record lists."""
+"""Rebuilds the sessions' pending messages and the retained messages when the MQTT message log starts.
+
+It does not read the messages that it can restore from saved records.
+"""
 
 import asyncio
 from array import array
@@ -26,34 +29,49 @@ _NEVER = 1 << 64
 
 @dataclass(slots=True, eq=False)
 class _Target:
-    """A feed that is being filled with the messages between two positions."""
+    """The recovery state of one topic filter's message list (feed).
+
+    After a restart, the list is refilled with the matching messages between the log positions `start` and `stop`.
+    """
 
     feed: Feed[ClientSession]
     stop: int
     excluded: str
-    """The label of the sender whose messages it does not take, if any."""
+    """The label of the client whose own messages are left out, for MQTT's No Local option; empty for none."""
     start: int = _NEVER
     readers: dict[ClientSession, tuple[Reader[ClientSession], int]] = field(default_factory=dict)
-    """Each with its own start."""
+    """The sessions that subscribe to the topic filter whose pending messages are being recovered.
+
+    Each value has the subscription's read cursor, and the first message log position that the session still needs.
+    """
     messages: "array[int]" = field(default_factory=lambda: array("Q"))
-    """The argument of `Feed.restore`."""
+    """The messages recovered so far for this topic filter, as a flat array for `Feed.restore`.
+
+    Each has three numbers: its log position, its size, and its packed expiry, QoS and retain flag.
+    """
     unsorted: int = 0
-    """The offset at which the positions start again, until `sort_from`; 0 for none."""
+    """The offset in the array `messages` at which recovery began to add messages out of log order.
+
+    It is 0 if the array is sorted, and `sort_from` resets it to 0.
+    """
 
     def add_read(self, position: int, size: int, details: int) -> None:
-        """Add a message that no record lists. Later ones that a record lists may be there already."""
+        """Add a message that recovery has read from disk to this topic filter's pending messages.
+
+        Newer messages may already have been restored from saved records. If so, note that the list needs sorting.
+        """
         if self.messages and position < self.messages[-3]:
             self.unsorted = len(self.messages)
         self.messages.fromlist([position, size, details])
 
     def has_between(self, start: int, stop: int) -> bool:
-        """Return whether it has a message in a range of positions."""
+        """Return whether the feed has a message in a range of log positions."""
         key = self.messages.__getitem__
         parts = range(0, self.unsorted, 3), range(self.unsorted, len(self.messages), 3)
-        return any(bisect_left(each, start, key=key) < bisect_left(each, stop, key=key) for each in parts)
+        return any(bisect_left(part, start, key=key) < bisect_left(part, stop, key=key) for part in parts)
 
     def sort_from(self, position: int) -> None:
-        """Restore the order of the last messages, which lie at or after a position."""
+        """Sort the recovered messages at or after a log position, which may have been added out of order."""
         messages = self.messages
         at = 3 * bisect_left(range(0, len(messages), 3), position, key=messages.__getitem__)
         rows = zip(messages[at::3], messages[at + 1 :: 3], messages[at + 2 :: 3], strict=True)
@@ -62,7 +80,10 @@ class _Target:
 
 
 class Recovery:
-    """Call `run` once. It raises `UnavailableError` if the log ends meanwhile."""
+    """Rebuilds the sessions' pending messages and the retained messages from the MQTT message log.
+
+    Call `run` once. It raises `UnavailableError` if the log's queue stops during the recovery.
+    """
 
     def __init__(self, log: MessageLog, feeds: Feeds, records: FeedRecords, retained: RetainedMessages) -> None:
         self._log = log
@@ -74,16 +95,20 @@ class Recovery:
         self._of_session = defaultdict[ClientSession, list[_Target]](list)
         self._by_label = defaultdict[str, list[_Target]](list)
         self._ended: dict[tuple[FeedKey, int], Feed[ClientSession]] = {}
-        """The feeds of the grants that have ended at a position."""
+        """Lists of pending messages for topics that a client has since lost the permission to read.
+
+        Each list has only the messages from before that loss. The dictionary's key is the list's `FeedKey`, and the log
+        position at which the permission ended.
+        """
         self._ended_tree: TopicTree[list[Feed[ClientSession]]] = TopicTree()
         self._in_flight: dict[int, Entry | None] = {}
         self._overlaps = defaultdict[tuple[_Target, ...], "array[int]"](lambda: array("Q"))
-        """The position and size of each message that is in several feeds."""
+        """The log position and size of each message that matches several topic filters."""
         self._new_rows: list[Row] = []
         self._new_own: list[tuple[int, ClientKey]] = []
 
     async def run(self, stored: Mapping[ClientSession, Progress]) -> None:
-        """Give each session a new outbox, without its unsent retained messages."""
+        """Rebuild each session's unsent and unacknowledged messages, except for its unsent retained messages."""
         log = self._log
         self._feeds.reset(log)
         for session, progress in stored.items():
@@ -129,7 +154,7 @@ class Recovery:
         self._of_session[reader.session].append(target)
 
     def _is_behind(self, session: ClientSession, position: int) -> bool:
-        return any(each.has_between(each.readers[session][1], position) for each in self._of_session[session])
+        return any(target.has_between(target.readers[session][1], position) for target in self._of_session[session])
 
     async def _fill(self, stored: range) -> None:
         position = stored.start
@@ -149,14 +174,18 @@ class Recovery:
         return chain.from_iterable(self._log.stored(within))
 
     def _apply_record(self, span: range, within: range) -> set[int]:
-        """Add the listed messages to their feeds, and return the stored ones that none has taken."""
+        """Restore pending messages from the saved record for the log positions `span`, without reading them.
+
+        The record says which topic filters each message matches, and the message is added to those filters' lists.
+        Return the positions in `within` that have a stored message which was not added to any list.
+        """
         log = self._log
         record = self._records.read(span)
         labels = record.labels
         targets = [self._by_label.get(label, ()) for label in labels]
         stored = set(self._stored(within))
         taken: dict[int, _Target] = {}
-        """By position, the first feed of each message."""
+        """Maps each recovered message's log position to the first per-filter message list that received it."""
         overlaps: dict[tuple[int, int], list[_Target]] = {}
         sizes = defaultdict[str, int](int)
         own = None
@@ -183,7 +212,10 @@ class Recovery:
         return stored.difference(taken)
 
     async def _read(self, positions: Iterable[int]) -> set[_Target]:
-        """Read messages and match them to the feeds. Returns those that have taken any."""
+        """Read messages, and add them to the message lists (feeds) of matching filters.
+
+        Returns the lists that changed.
+        """
         log = self._log
         changed = set[_Target]()
         async for messages in log.read_skipped(positions):
@@ -252,7 +284,10 @@ class Recovery:
 
 
 def _count_repeated(targets: Sequence[_Target], messages: "array[int]") -> None:
-    """Tell the sessions that read several of these feeds how many of their common messages lie ahead more than once."""
+    """Correct the backlog totals of sessions that subscribe to several of the filters in `targets`.
+
+    `messages` match all of these filters, but each session must count them only once.
+    """
     *smaller, largest = sorted(targets, key=lambda target: len(target.readers))
     starts = defaultdict[ClientSession, list[int]](list)
     for target in smaller:
@@ -260,7 +295,7 @@ def _count_repeated(targets: Sequence[_Target], messages: "array[int]") -> None:
             starts[session].append(start)
     for session in starts.keys() & largest.readers.keys():
         starts[session].append(largest.readers[session][1])
-    if repeats := [(session, start) for session, each in starts.items() for start in sorted(each)[1:]]:
+    if repeats := [(session, start) for session, own in starts.items() for start in sorted(own)[1:]]:
         positions, sizes = zip(*sorted(zip(messages[::2], messages[1::2], strict=True)), strict=True)
         totals = [0, *accumulate(sizes)]
         for session, start in repeats:

@@ -1,10 +1,13 @@
-"""Applies the limits of each session, and frees the shared space at the expense of those that hold the most.
+"""Drops undelivered MQTT messages when one session exceeds its limits, or all run out of space.
 
-- A session drops what has expired, and then its oldest messages beyond its own limits.
-- When the shared space is full, connected sessions first drop their stored messages with QoS 0, which promise nothing.
-- With `TrimOffline`, the largest offline backlogs are then cut until a tenth of the space is free. One below `KEPT` of
-  the average is spared, since it has not caused the shortage. So is a client that may still reconnect after a restart.
-- If connected clients hold most of the space, offline backlogs no larger than theirs are spared, and publishers wait.
+- Each session loses its expired messages, and then its oldest messages until it is within its own limits.
+- When the space that the sessions share is full, connected sessions first lose their stored QoS 0 messages, which have
+  no delivery guarantee.
+- With the `TrimOffline` policy, the largest backlogs of offline sessions are then shortened until a tenth of the space
+  is free. No backlog is cut below the fraction `KEPT` of the average backlog, because small backlogs have not caused
+  the shortage. Clients that still have time to reconnect after a restart lose nothing.
+- If connected clients use most of the space, publishers wait. While some of the extra margin for short backlogs is
+  left, an offline session then loses messages only if its backlog is larger than that of every connected client.
 """
 
 import asyncio
@@ -21,17 +24,27 @@ from forebay.store.mqtt.context import Context, Drop
 from forebay.store.mqtt.sessions.session import ClientSession
 
 SESSIONS_PER_TURN = 200
-"""Work after which the event loop gets a turn."""
+"""Number of sessions processed before yielding to the event loop."""
 CUT = 0.9
-"""Factor by which each round shortens the longest backlogs, or the longest queues of messages in memory."""
+"""Fraction of its size to which the largest backlog is cut in each round of dropping MQTT messages.
+
+It applies both to stored messages and to QoS 0 messages in memory.
+"""
 KEPT = 0.8
-"""An offline session keeps at least this fraction of the average backlog, so a short one is never trimmed."""
+"""The size below which an offline session's backlog is never trimmed to make space.
+
+It is a fraction of the average backlog, so short backlogs are spared.
+"""
 MOST = 0.5
-"""Connected clients that hold this part of the space are the cause of a shortage."""
+"""Fraction of the space used by MQTT backlogs above which a shortage is blamed on connected clients.
+
+If their backlogs together exceed it, offline sessions with smaller backlogs lose no messages, as long as some of the
+extra margin (`Shortage.left`) remains.
+"""
 
 
 class Trimmer:
-    """Serves one run of the log. `dropped` is that of `Dispatcher`."""
+    """Drops messages from backlogs that exceed their limits. It calls `dropped` to count each session's drops."""
 
     def __init__(
         self,
@@ -50,7 +63,7 @@ class Trimmer:
         self._dropped = dropped
 
     def trim(self, session: ClientSession) -> None:
-        """Drop what has expired, and then what exceeds the limits of a session."""
+        """Drop a session's expired messages, and then the oldest unsent ones beyond its count and size limits."""
         settings = self._context.settings
         outbox = session.outbox
         if outbox.has_unsent:
@@ -60,7 +73,10 @@ class Trimmer:
             )
 
     async def run(self, *, everywhere: bool = False) -> None:
-        """Trim the sessions that have new messages, or all, and then stop or release publishers."""
+        """Apply the limits to the sessions that have new messages or, with `everywhere`, to all sessions.
+
+        Then block or unblock publishers, depending on the space left.
+        """
         log = self._log
         settings = self._context.settings
         grown = self._feeds.grown
@@ -90,30 +106,34 @@ class Trimmer:
         }
 
     def has_offline_backlog(self, host: str) -> bool:
-        """Return whether any session of a virtual host could be trimmed."""
+        """Return whether a virtual host has an offline MQTT session with messages that could be dropped."""
         now_ms = self._context.now_ms
-        return any(each.key.host == host and _is_behind(each) and each.is_absent(now_ms) for each in self._sessions)
+        return any(s.key.host == host and _is_behind(s) and s.is_absent(now_ms) for s in self._sessions)
 
     async def free(self, host: str, size: int) -> None:
-        """Trim offline sessions until the backlogs of a virtual host have lost this many bytes."""
+        """Drop messages of a virtual host's offline MQTT sessions, to free `size` bytes of disk space."""
         used = partial(self._space.stored_bytes, self._log, host)
         cap = used() - size
         await self._trim_offline(host, Shortage(False, used(), inf), lambda: used() > cap)
 
     async def _trim_offline(self, host: str, shortage: Shortage, lacks: Callable[[], bool]) -> None:
-        """Lower a cap on the backlogs of offline sessions until there is space, or the connected ones hold too much."""
+        """Shorten the longest backlogs of a virtual host's offline sessions, until `lacks` returns False.
+
+        No backlog is cut below the fraction `KEPT` of the average. If connected clients use most of the space and
+        `shortage.left` is positive, no backlog is cut below the longest backlog of a connected client either.
+        """
         weigh = _messages if shortage.is_memory else _bytes
-        behind = [each for each in self._sessions if each.key.host == host and _is_behind(each)]
+        behind = [s for s in self._sessions if s.key.host == host and _is_behind(s)]
         now_ms = self._context.now_ms
-        weights = {each: weigh(each) for each in behind if each.is_absent(now_ms)}
+        weights = {client: weigh(client) for client in behind if client.is_absent(now_ms)}
         least = max(1, shortage.used * KEPT / max(1, len(behind)))
-        connected = [weigh(each) for each in behind if each not in weights]
+        connected = [weigh(client) for client in behind if client not in weights]
         if shortage.left > 0 and sum(connected) > shortage.used * MOST:
             least = max([least, *connected])  # Their publishers wait, and smaller backlogs have the margin.
         cap: float = max(weights.values(), default=0)
         while cap > least and lacks():
             cap = max(least, cap * CUT)
-            for number, session in enumerate([each for each, weight in weights.items() if weight > cap], 1):
+            for number, session in enumerate([client for client, weight in weights.items() if weight > cap], 1):
                 if session.is_absent(now_ms):
                     self._shorten(session, weigh, cap)
                 if not number % SESSIONS_PER_TURN:
@@ -122,10 +142,13 @@ class Trimmer:
 
     def _lacks(self, host: str, shortage: Shortage) -> bool:
         present = self._space.measure(self._log, recovering={host}).get(host, ())
-        return any(each.may_trim and each.is_memory == shortage.is_memory for each in present)
+        return any(short.may_trim and short.is_memory == shortage.is_memory for short in present)
 
     def _shorten(self, session: ClientSession, weigh: Callable[[ClientSession], int], cap: float) -> None:
-        """Drop the oldest messages of an offline session, beginning with those that it has not acknowledged."""
+        """Drop an offline session's oldest messages until `weigh(session)` is at most `cap`.
+
+        Messages that were sent but not acknowledged go first.
+        """
         outbox = session.outbox
         dropped = 0
         for packet_id, delivery in list(outbox.in_flight.items()):
@@ -141,13 +164,17 @@ class Trimmer:
         remedies = ["let its clients catch up", "delete their sessions", f"or raise {shortage.setting}"]
         if not self._context.trims_offline():
             remedies.insert(0, f"set spec.mqtt.backlogOverflow to {BacklogOverflow.TRIM_OFFLINE}")
-        largest = nlargest(3, (each for each in self._sessions if each.key.host == host), key=_bytes)
-        names = ", ".join(f"{each.key.client_id!r:.60}" for each in largest)
+        largest = nlargest(3, (s for s in self._sessions if s.key.host == host), key=_bytes)
+        names = ", ".join(f"{session.key.client_id!r:.60}" for session in largest)
         problem = f"the MQTT backlogs of the virtual host {host!r} are full"
         return f"{problem}: {', '.join(remedies)}; the largest have the client IDs {names}"
 
     def limit_memory(self) -> None:
-        """Shorten the longest queues of messages in memory. They may use half of what the state and the cache leave."""
+        """Drop unsent QoS 0 messages if all sessions together keep more of them in memory than is allowed.
+
+        The sessions that use the most memory lose messages first. These messages may use half of the memory that
+        remains after the Store's other state and its cache.
+        """
         log = self._log
         if log.entry_bytes() <= self._context.shares().deliveries:
             return
@@ -155,7 +182,7 @@ class Trimmer:
         threshold = limit
         while log.entry_bytes() > threshold:
             threshold = limit * CUT
-            weights = {each: each.outbox.weight for each in self._sessions if each.outbox.has_unsent}
+            weights = {s: s.outbox.weight for s in self._sessions if s.outbox.has_unsent}
             if not (cap := max(weights.values(), default=0) * CUT):
                 return
             for session, weight in weights.items():

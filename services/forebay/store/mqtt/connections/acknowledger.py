@@ -1,4 +1,7 @@
-"""Acknowledges single messages with QoS 1 for all connections, so that a whole batch has one sender."""
+"""Sends the PUBACKs for QoS 1 messages that clients publish one at a time.
+
+One object does this for all connections. Messages from many clients can thus be stored and confirmed as a single batch.
+"""
 
 from collections import deque
 from collections.abc import Callable
@@ -11,18 +14,26 @@ _HEADER = bytes([PUBACK, 2])
 
 
 class Acknowledger:
-    """A `Sender`. Its outcomes keep their order with those of the connections' other messages."""
+    """Sends the PUBACKs of all connections for QoS 1 messages that arrive one at a time.
+
+    It implements `Sender`, so it is told when the messages have been stored or refused. Its replies stay in order with
+    the replies to each connection's other messages.
+    """
 
     independent = False
 
     def __init__(self) -> None:
         self.waiting: deque[_Waiting] = deque()
-        """The connection and packet identifier of each message, and the handler of its refusal."""
+        """The published QoS 1 messages that have not been stored or refused yet, oldest first.
+
+        Each tuple has the publisher's connection, the packet identifier, and the function to call if the message is
+        refused.
+        """
         self.finished = 0
-        """The number of messages that have left `waiting`."""
+        """The number of QoS 1 messages whose outcome has been handled so far."""
 
     def confirm(self, count: int, refusal: str | None) -> None:
-        """See `Sender`."""
+        """Send PUBACK for the next `count` messages, or refuse them if `refusal` gives a reason."""
         for _ in range(count):
             link, packet_id, refuse = self.waiting.popleft()
             self.finished += 1

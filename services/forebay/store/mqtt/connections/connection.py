@@ -40,19 +40,30 @@ from forebay.util.qualified_names import DEFAULT_HOST
 log = structlog.stdlib.get_logger(__name__)
 
 MAX_HELD_BYTES, HELD_OVERHEAD = 64 << 10, 100
-"""Packets that may wait for their turn before nothing more is read."""
+"""The connection stops reading when `MAX_HELD_BYTES` of received packets wait to be handled.
+
+Each packet counts as its own size plus `HELD_OVERHEAD` bytes.
+"""
 ALARM_POLL_SECONDS = 0.5
 LINGER_SECONDS = 3.0
 """Time that a client has to read the reason for its disconnection."""
 _URGENT = (PUBACK, PUBREC, PUBCOMP, PINGREQ)
-"""Packets that overtake those that wait, so that a blocked publisher stays connected and can free its backlog."""
+"""MQTT packet types that are handled at once, even if earlier packets are still waiting.
+
+A client whose publishing is blocked can thus keep its connection alive. It can also acknowledge deliveries, which frees
+the space that they use.
+"""
 _SILENT_ENDINGS = ("CONNECTION_LOST", "KEEP_ALIVE_TIMEOUT", "SESSION_TAKEN_OVER")
-"""The ways in which the loss of a relay shows."""
+"""Disconnect reasons that do not show whether the client or a mirror pod has failed.
+
+A connection can reach the primary through a mirror pod. If it ends for one of these reasons, the Store checks whether
+that mirror is still running.
+"""
 _PINGRESP = bytes((packets.PINGRESP, 0))
 
 
 class MqttConnection(ClientProtocol):
-    """Also a `SessionConnection`."""
+    """One MQTT connection, which parses packets and handles them in order. It is also a `SessionConnection`."""
 
     __slots__ = (
         "_accepted",
@@ -109,22 +120,29 @@ class MqttConnection(ClientProtocol):
         self._congested = self._paused = self._has_read = self._acknowledged = False
         self._read_at = inf
         self._is_plain = False
-        """Whether nothing waits that the next packet would have to follow."""
+        """Whether a repeated PUBLISH may skip the general packet parser (the fast path).
+
+        This requires that the client's CONNECT has been accepted, and that no earlier packet or task is waiting.
+        """
         self._heard_at = 0
-        """The end of the log at that time."""
+        """The position that the MQTT message log had reached when the client last sent data."""
         self._ending = "CONNECTION_LOST", "the connection closed without DISCONNECT"
         self._oversized: OversizedPacket | None = None
         self._reservation: asyncio.Future[None] | None = None
-        """Done when the Store has memory for the rest of a large packet."""
+        """Future that is done when the Store has memory for the rest of a large packet; None if none is needed."""
 
     # Transport
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """See `asyncio.Protocol`."""
+        """Handle a new connection."""
         self._link.transport = cast("asyncio.Transport", transport)
         self._link.output = Output(self._link.transport, self._broker.payloads)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """See `asyncio.Protocol`. A client may close right after its last messages, so those still count."""
+        """Handle the loss of the connection.
+
+        A DISCONNECT that was already received is still processed, and so are small PUBLISH packets if there is room for
+        them. A client may close right after its last messages.
+        """
         link = self._link
         if self._accepted and not link.closed:
             self._guarded(self._handle_last_packets)
@@ -145,17 +163,17 @@ class MqttConnection(ClientProtocol):
                 self._handle(head, body)
 
     def pause_writing(self) -> None:
-        """See `asyncio.Protocol`."""
+        """Handle a full write buffer."""
         self._link.output.writable = False
 
     def resume_writing(self) -> None:
-        """See `asyncio.Protocol`."""
+        """Handle a write buffer that has drained."""
         self._link.output.writable = True
         if self._accepted:
             self._delivering.resume()
 
     def data_received(self, data: bytes) -> None:
-        """See `asyncio.Protocol`."""
+        """Handle bytes that have arrived."""
         if self._link.closed or self._failing:
             return
         self._has_read = True
@@ -391,7 +409,10 @@ class MqttConnection(ClientProtocol):
         self._read_packets(self._take_input())
 
     def _regulate(self) -> None:
-        """Send what acknowledgements have made room for, and wait or stop reading while packets cannot be handled."""
+        """Apply flow control: pause or resume reading, depending on how much input waits to be handled.
+
+        Also send more messages if the client has acknowledged any.
+        """
         link = self._link
         if link.closed or link.transport.is_closing():
             return
@@ -433,11 +454,14 @@ class MqttConnection(ClientProtocol):
             self._broker.intake.end_read(self, 0)
 
     def send_messages(self) -> None:
-        """See `SessionConnection`."""
+        """Send as many of the session's unsent messages as the client accepts."""
         self._guarded(self._delivering.send)
 
     def tick(self, now: float) -> None:
-        """See `ClientProtocol`."""
+        """Run the periodic checks, and close the connection if the client's keep-alive has expired.
+
+        See `ClientProtocol`.
+        """
         if self._congested:
             self._gate.resume()
             if self._congested and not self._gate.congested:
@@ -492,13 +516,13 @@ class MqttConnection(ClientProtocol):
             self.fail(MqttError(Reason.UNSPECIFIED_ERROR, "internal error: see the Store's log"))
 
     def fail(self, error: MqttError) -> None:
-        """See `SessionConnection`."""
+        """Close the connection with an MQTT error, and detach it from its session at once."""
         if not self._link.closed and error.code != Reason.SHUTTING_DOWN:
             self._link.client.refused(error.reason, str(error))
         self._close(error)
 
     def end(self, error: ServiceError) -> None:
-        """See `ClientProtocol`."""
+        """Close the connection at once, and tell the client about `error` if that is possible."""
         self._close(MqttError(Reason.ADMINISTRATIVE_ACTION, error.message, error.reason))
 
     def _close(self, error: MqttError | None = None) -> None:
@@ -540,7 +564,10 @@ class MqttConnection(ClientProtocol):
 
     # Inspection
     def describe(self, status: pb.ConnectionStatus) -> None:
-        """See `ClientProtocol`."""
+        """Fill in the MQTT details of a connection's status, such as its client ID and message counts.
+
+        The caller sets `peer`, `user`, `virtual_host`, `tls` and `since`.
+        """
         status.protocol = f"MQTT {packets.VERSIONS[self._link.codec.version]}"
         if self._attached:
             session = self._link.session
@@ -555,7 +582,7 @@ class MqttConnection(ClientProtocol):
 
     @property
     def buffered_bytes(self) -> int:
-        """See `ClientProtocol`."""
+        """The memory that closing the connection would free."""
         shared = self._delivering.shared if self._attached else None
         unsent = sum(len(message.payload) for _, message in shared.unsent) if shared else 0
         return len(self._input) + self._held_bytes + unsent + self._link.output.buffered_bytes

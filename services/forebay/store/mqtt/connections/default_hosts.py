@@ -1,4 +1,7 @@
-"""Remembers the virtual host of the clients that name none, so that a new permission does not move them."""
+"""Chooses and stores the default virtual host of each user, for MQTT clients that specify none.
+
+Because the choice is stored, giving the user access to another virtual host does not move its clients there.
+"""
 
 from forebay.store.access.principal import Principal
 from forebay.store.broker.table import Table
@@ -7,7 +10,10 @@ from forebay.util.qualified_names import DEFAULT_HOST
 
 
 def default_host(table: Table, user: Principal) -> str:
-    """Return the virtual host that a user's clients have had so far, for as long as its permissions include it."""
+    """Return the default virtual host for a user's MQTT clients.
+
+    It stays the same for as long as the user's permissions include it.
+    """
     if (known := records.DEFAULT_HOST.get(table, user.name)) and user.may_enter(known):
         return known
     host = user.default_host

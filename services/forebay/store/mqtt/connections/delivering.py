@@ -1,4 +1,4 @@
-"""The receiving side of a connection: sends a session's messages within the client's limits, and settles them."""
+"""Sends a session's messages to its client within the client's limits, and handles their acknowledgements."""
 
 import asyncio
 from collections import deque
@@ -18,25 +18,40 @@ from forebay.store.mqtt.wire.messages import Publication
 from forebay.store.mqtt.wire.packets import DUP, PUBACK, PUBCOMP, PUBREC, PUBREL
 
 MAX_WINDOW, MAX_WINDOW_BYTES = 1000, 4 << 20
-"""Unacknowledged messages of a session."""
+"""Maximum number and total size in bytes of a session's unacknowledged messages."""
 SMALL_WINDOW, SMALL_WINDOW_BYTES = 10, 256 << 10
-"""The same while all sessions together have too many, and while the backlogs are full."""
+"""Lower limits on the number and the bytes of one session's unacknowledged messages.
+
+`SMALL_WINDOW` applies while the Store has too many unacknowledged MQTT messages in total. `SMALL_WINDOW_BYTES` applies
+while the virtual host has no space left for undelivered messages.
+"""
 SHARE_PER_DELIVERY = 1500
-"""Memory for held messages per unacknowledged delivery of all sessions, which takes about a quarter of it."""
+"""Bytes of memory assumed for each unacknowledged MQTT delivery when checking the memory budget.
+
+A delivery really uses about a quarter of this.
+"""
 BATCH_MESSAGES, BATCH_BYTES = 512, 256 << 10
 
 
 class Delivering:
-    """A message first gets its packet identifier. With QoS 2 that is stored before the message is sent."""
+    """Sends a session's messages to the client on one MQTT connection, and tracks their acknowledgements.
+
+    A message is given its packet identifier before it is sent. For QoS 2 in a persistent session, sending also waits
+    until that identifier has been saved to disk.
+    """
 
     def __init__(
         self, link: Link, context: Context, dispatcher: Dispatcher, budget: TransferBudget, receive_maximum: int
     ) -> None:
         self.delivered = 0
         self.paused = True
-        """Set while messages would overtake a CONNACK or SUBACK."""
+        """Whether sending messages is paused until a pending CONNACK or SUBACK has been sent."""
         self.unacknowledged: dict[int, SharedDelivery | None] = {}
-        """The identifiers that this connection has sent. None for those of the outbox."""
+        """The messages sent on this connection that the client has not acknowledged, by packet identifier.
+
+        The value is the delivery if the message came from a shared subscription. It is None for the session's own
+        messages.
+        """
         self.shared: SharedConsumer | None = None
         self.window = min(receive_maximum, MAX_WINDOW)
         self._link = link
@@ -48,16 +63,24 @@ class Delivering:
         self._context = context
         self._log = self._dispatcher.log
         self._budget = budget
-        self._assigned: Assigned = deque((packet_id, each, DUP) for packet_id, each in self._outbox.in_flight.items())
+        self._assigned: Assigned = deque((packet_id, item, DUP) for packet_id, item in self._outbox.in_flight.items())
         self._overtaking: Overtaking | None = None
         self._releases: list[bytes] = []
         self._parts: list[bytes] = []
         self._size = self._now_ms = self._first_sent = 0
-        """`_first_sent` is the part of the batch's size that no other connection shares."""
+        """Three values for the batch of messages that is being sent to the client.
+
+        They are its size in bytes, the current time in Unix milliseconds, and the bytes of those messages that no other
+        connection has sent yet.
+        """
         self._committing = self._shared_first = self._scheduled = False
 
     def send(self, *, has_turn: bool = False) -> None:
-        """Send one batch. With `has_turn`, it does not wait for the Store's budget."""
+        """Send one batch of the session's pending messages to the client.
+
+        If the Store's memory for deliveries is used up, the connection waits for its turn. `has_turn` means that its
+        turn has come, so it sends without that check.
+        """
         link = self._link
         shared = self.shared
         if self._releases and not link.closed:
@@ -104,11 +127,11 @@ class Delivering:
         self.send()
 
     def resume(self) -> None:
-        """Continue after the client has read its data."""
+        """Schedule more messages to be sent, now that the client has read the buffered output."""
         self._send_soon()
 
     def _assign(self) -> bool:
-        """Take the next messages from the outbox, and return whether there were any."""
+        """Take the session's next unsent messages, give them packet identifiers, and return whether there were any."""
         outbox = self._outbox
         taken = 0
         size = 0
@@ -146,7 +169,10 @@ class Delivering:
         self._send_soon()
 
     def _add_own(self) -> bool:
-        """Add the outbox's messages to the batch, and return whether that has changed anything."""
+        """Add messages of the session's non-shared subscriptions to the batch of packets being sent.
+
+        Return whether any progress was made.
+        """
         assigned = self._assigned
         in_flight = self._outbox.in_flight
         progressed = not assigned and self._assign()
@@ -170,17 +196,26 @@ class Delivering:
         return progressed
 
     def _has_expired(self, delivery: Delivery, flags: int) -> bool:
-        """Return whether a message must not be sent any more. An exchange with QoS 2 that has begun is completed."""
+        """Return whether a message has expired and must not be sent.
+
+        A QoS 2 message that is being resent never counts as expired, because its handshake must be completed.
+        """
         return 0 < delivery.entry.expires_ms <= self._now_ms and not (flags and delivery.qos == 2)
 
     def _is_window_full(self) -> bool:
-        """Return whether the next message waits for an acknowledgement. Call it after an attempt to assign one."""
+        """Return whether sending is blocked until the client acknowledges an earlier message.
+
+        The result is only meaningful after an attempt to take more messages from the session's send queue.
+        """
         if not self._assigned:
             return self._outbox.has_unsent
         return bool(self._assigned[0][0]) and len(self.unacknowledged) >= self.window and not self._committing
 
     def _overtake(self) -> bool:
-        """Assign messages with QoS 0, which no window limits, and return whether there were any."""
+        """Let QoS 0 messages skip ahead of QoS 1 and 2 messages that wait for room in the send window.
+
+        Return whether any did.
+        """
         outbox = self._outbox
         if not (outbox.transient or outbox.snapshots or any(not packet_id for packet_id, _, _ in self._assigned)):
             return False
@@ -193,7 +228,10 @@ class Delivering:
         return True
 
     def _add_cached(self, packet_id: int, delivery: Delivery, flags: int) -> bool:
-        """Add or drop a message. Returns False if it has to wait."""
+        """Add a message to the batch of packets for the client, or drop it if it cannot be delivered.
+
+        Return False if it must be tried again later, for example because it has to be loaded from disk first.
+        """
         entry, qos, retain, identifiers = delivery
         if message := self._log.cached(entry):
             allowed = self._principal.may_receive(self._exchange, message.address)
@@ -205,7 +243,7 @@ class Delivering:
         elif entry.damaged:
             failure = "damaged"
         else:
-            self._log.request((each.entry for _, each, _ in self._assigned if each), self.send)
+            self._log.request((item.entry for _, item, _ in self._assigned if item), self.send)
             return False
         if failure:
             self._drop(packet_id, delivery, failure, maybe_sent=bool(flags))
@@ -216,7 +254,10 @@ class Delivering:
         return True
 
     def _add(self, message: Publication, flags: int, packet_id: int, identifiers: Sequence[int]) -> Drop | None:
-        """Add a PUBLISH packet, or return why the client cannot have it."""
+        """Encode a message as a PUBLISH packet, and add it to the batch that is being sent.
+
+        If it has no valid topic or is too large for the client, return the reason for dropping it instead.
+        """
         link = self._link
         if not message.topic:
             return "unrouted"
@@ -275,7 +316,7 @@ class Delivering:
         return len(shared.unsent) < before
 
     def acknowledge(self, head: int, packet_id: int, code: int) -> None:
-        """Handle PUBACK, PUBREC or PUBCOMP. Call `send` after the last one."""
+        """Handle a PUBACK, PUBREC or PUBCOMP packet. After a series of such packets, call `send` once."""
         in_flight = self._outbox.in_flight
         failed = code != 0 and code >= Reason.UNSPECIFIED_ERROR
         if head == PUBACK and (shared := self.unacknowledged.get(packet_id)):
@@ -301,7 +342,7 @@ class Delivering:
         self._dispatcher.unsaved.add(self._session)
 
     def close(self) -> None:
-        """Drop the assigned messages with QoS 0. The others stay in flight."""
+        """Drop the QoS 0 messages that were taken for sending but not sent. The others stay unacknowledged."""
         self._budget.release(self)
         self._outbox.held_back = None
         while self._assigned:

@@ -1,4 +1,7 @@
-"""Handles CONNECT: the login, the virtual host, the will and the session."""
+"""Handles an MQTT CONNECT packet.
+
+It logs the client in, chooses its virtual host, stores its will message and opens its session.
+"""
 
 import secrets
 from typing import TYPE_CHECKING
@@ -63,7 +66,7 @@ def _name_as_client_id(stated: str, user: "Principal", *, has_certificate: bool)
 
 
 def limit_expiry(settings: MqttSettings, seconds: int) -> int:
-    """Return the session expiry that the Store grants."""
+    """Return a client's requested session expiry in seconds, capped at the Store's maximum."""
     return min(seconds, int(settings.max_session_expiry.total_seconds()))
 
 
@@ -85,7 +88,10 @@ def open_session(
     key: ClientKey,
     connection: SessionConnection,
 ) -> bytes:
-    """Set `link.session`, and return the CONNACK. Raises `MqttError` or `ServiceError`."""
+    """Create or resume the session of a connecting client, register its will, and return the CONNACK.
+
+    The session is stored in `link.session`. Raises `MqttError` or `ServiceError`.
+    """
     will = None
     delay = 0
     if connect.will:

@@ -1,4 +1,7 @@
-"""What the parts of one MQTT connection share: its transport, version and identity."""
+"""The state that the handlers of one MQTT connection share.
+
+It has the transport, the protocol version and the client's identity.
+"""
 
 from collections.abc import Callable
 from itertools import groupby
@@ -19,9 +22,12 @@ MAX_UNREAD_REPLIES = 100_000
 
 
 class Link:
-    """`fail` ends the connection at once, and `finish` after the pending acknowledgements.
+    """The state that the handlers of one MQTT connection share, such as its socket and its session.
 
-    `access` and `session` are set at the login.
+    The callback `fail` closes the connection at once. The callback `finish` closes it after the pending
+    acknowledgements have been sent.
+
+    The attributes `access` and `session` are set when the client logs in.
     """
 
     __slots__ = (
@@ -50,7 +56,10 @@ class Link:
         self.unread_replies = 0
 
     def write_messages(self, parts: list[bytes]) -> None:
-        """Send headers and payloads to a client that has caught up."""
+        """Write PUBLISH packets to the client. `parts` has their headers and payloads.
+
+        Call it only when the client has read the earlier output, because it resets the count of unread replies.
+        """
         self.unread_replies = 0
         if parts and max(map(len, parts)) <= CHUNK_BYTES:
             self.output.write(b"".join(parts))
@@ -63,7 +72,7 @@ class Link:
                 self.output.write(b"".join(group))
 
     def reply(self, data: bytes) -> None:
-        """Send packets that no window limits."""
+        """Send packets other than messages, and close the connection if the client leaves too many unread."""
         self.output.write(data)
         if not self.output.writable:
             self.unread_replies += 1 + len(data) // 64

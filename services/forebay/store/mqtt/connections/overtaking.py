@@ -1,6 +1,7 @@
-"""Finds the messages with QoS 0 that may be sent while a session's window is full.
+"""Lets QoS 0 messages be sent while a client is at its limit of unacknowledged messages.
 
-Such a message overtakes the unsent messages of other topics, but never one of its own topic.
+A QoS 0 message needs no acknowledgement, so it may overtake the unsent messages of other topics. It never overtakes a
+message on its own topic.
 """
 
 from collections import deque
@@ -16,14 +17,21 @@ from forebay.store.mqtt.backlogs.message_log import Entry, MessageLog
 from forebay.store.mqtt.backlogs.outbox import Outbox
 
 NAMING_BATCH = 256
-"""Restored messages whose topics are read from disk at once."""
+"""Number of restored messages whose topics are read from disk at once."""
 
 Assigned = deque[tuple[int, Delivery | None, int]]
-"""Unsent packets: the identifier, the message or None for PUBREL, and flags."""
+"""Packets that were taken from a session's send queue, but are not sent yet.
+
+Each is a packet identifier, a message (None for PUBREL), and flags.
+"""
 
 
 class Overtaking:
-    """Serves one connection. If it has to read a topic from disk, it finds nothing, and calls `retry` afterwards."""
+    """Finds the QoS 0 messages that a client can be sent although its in-flight limit is reached.
+
+    This depends on the topics of the earlier unsent messages. If those must first be read from disk, the search finds
+    nothing, and the `retry` callback is called once they have been read.
+    """
 
     def __init__(self, log: MessageLog, outbox: Outbox, assigned: Assigned, retry: Callable[[], None]) -> None:
         self._log = log
@@ -32,12 +40,22 @@ class Overtaking:
         self._retry = retry
         self._is_naming = False
         self._topics: dict[Entry, str] = {}
-        """Those of the assigned packets, which the cache may not hold all at once."""
+        """The topic of each message that has left the session's send queue, but has not been sent yet.
+
+        The topics are kept here because the message cache may be too small to hold all of these messages at once.
+        """
         self._waiting: dict[str, int] = {}
-        """The last position of each of those topics."""
+        """For each topic, the log position of the last message that is prepared for sending but blocked.
+
+        A QoS 0 message on that topic must not be sent before it.
+        """
 
     def advance(self, count: int, size: int) -> bool:
-        """Move messages to the front of the assigned packets until either limit is reached. Returns whether any."""
+        """Move QoS 0 messages that need not wait to the front of the connection's outgoing packets.
+
+        No more are taken from the session once `count` messages or `size` bytes are reached. Return whether any were
+        moved.
+        """
         if self._is_naming or not self._name_assigned():
             return False
         found = self._take_assigned()
@@ -61,7 +79,11 @@ class Overtaking:
         return "" if entry.damaged else None
 
     def _take_assigned(self) -> list[Delivery]:
-        """Remove the assigned messages that may overtake, and note the topics of the others."""
+        """Remove and return the QoS 0 messages that can be sent now from the connection's outgoing packets.
+
+        A message can be sent if no packet that stays ahead of it has the same topic. The topics of the packets that
+        stay are recorded in `_waiting`.
+        """
         self._waiting = {}
         found = []
         for _ in range(len(self._assigned)):
@@ -89,8 +111,8 @@ class Overtaking:
                 return None
             if (stored := self._last_stored(topic, delivery.entry.position)) is None:
                 return None
-            retained = (each.position_of(topic) for each in outbox.snapshots.values())
-            awaited = max(chain([stored], (each for each in retained if each <= delivery.entry.position)))
+            retained = (snap.position_of(topic) for snap in outbox.snapshots.values())
+            awaited = max(chain([stored], (at for at in retained if at <= delivery.entry.position)))
             if not held_back.add(delivery, topic, awaited):
                 return outbox.take_transient_at(index)
         return self._take_retained()
@@ -105,11 +127,15 @@ class Overtaking:
 
     def _oldest_unsent(self) -> float:
         stored = (position for position, _ in self._outbox.backlog.heads[:1])
-        retained = (position for each in self._outbox.snapshots.values() if (position := each.peek()) is not None)
+        retained = (position for snap in self._outbox.snapshots.values() if (position := snap.peek()) is not None)
         return min(chain(stored, retained, self._waiting.values()), default=inf)
 
     def _last_stored(self, topic: str, position: int) -> int | None:
-        """Return the last position, up to this one, of an unsent message of a topic; -1 for none, None if unknown."""
+        """Return the log position of the session's last unsent stored message on `topic`, or -1 if none.
+
+        The session's backlog is searched only up to the log position `position`. Return None if the topics of some
+        messages must first be read from disk.
+        """
         last = self._waiting.get(topic, -1)
         for _, reader in self._outbox.backlog.heads:
             found = reader.feed.last_of(reader, topic, position)

@@ -1,4 +1,7 @@
-"""Publishes a message when a client connects, and one with the reason when that connection has ended."""
+"""Publishes presence messages, which tell subscribers when an MQTT client connects or disconnects.
+
+The message about a disconnection includes its reason.
+"""
 
 import json
 import re
@@ -18,34 +21,41 @@ from forebay.store.mqtt.wire.packets import Publish
 
 TOPIC = "$presence"
 RECORD_BYTES = 1000
-"""Estimated memory of a record."""
+"""Estimated bytes of memory to remember a connection's last presence (connect or disconnect) message."""
 MAX_UNCONFIRMED = 20_000
-"""Messages that may wait for a full disk. Later ones are dropped."""
+"""Maximum number of unconfirmed presence messages while publishing is congested. Later ones are dropped."""
 MAX_LEVEL_BYTES, MAX_DETAIL_LENGTH = 120, 300
 _IDENTITY = ("virtual_host", "user", "device", "client_id")
 _SPECIAL = re.compile(r"[%/+#\x00-\x1f\x7f-\x9f]")
 
 
 class Presence:
-    """A connection is stored before it is announced, so that its end is announced even after a crash."""
+    """Publishes presence messages, which tell subscribers when an MQTT client connects or disconnects.
+
+    Each connection is recorded on disk before its "connected" message is published. After a crash, the Store can thus
+    still publish the matching "disconnected" message.
+    """
 
     def __init__(self, context: Context, publisher: SharedPublisher) -> None:
         self._context = context
         self._table = context.table
         self._publisher = publisher
         self._connections: dict[ClientKey, str] = {}
-        """The ID of each announced connection."""
+        """The ID of each client's connection for which a "connected" presence message was published."""
         self._unconfirmed = 0
 
     def resume(self) -> None:
-        """Announce the end of the connections that the previous primary had."""
+        """At startup, publish a presence message for each connection that the previous process had.
+
+        The message says that the client was disconnected by a restart or failover.
+        """
         for _, event in PRESENCE.items(self._table):
             if event["event"] == "connected":
                 event.update(self._ending("STORE_RESTARTED", "the Store has restarted or failed over"))
             self._announce(event)
 
     def connected(self, client: ClientKey, details: dict[str, Any]) -> None:
-        """Announce a connection, if that is enabled."""
+        """Publish a presence message that a client has connected, if the Store's settings enable that."""
         if self._context.settings.publish_presence:
             connection = secrets.token_hex(8)
             self._connections[client] = connection
@@ -54,7 +64,7 @@ class Presence:
             self._announce(event | dict(zip(_IDENTITY, client, strict=True)) | details | {"reason": "", "detail": ""})
 
     def disconnected(self, client: ClientKey, reason: str, detail: str) -> None:
-        """Announce the end of a connection that was announced."""
+        """Publish a presence message that a client has disconnected, if one was published when it connected."""
         if connection := self._connections.pop(client, None):
             self._context.charge(client, -RECORD_BYTES)
             self._announce(PRESENCE.read(self._table, connection) | self._ending(reason, detail))
@@ -95,7 +105,7 @@ class Presence:
 
 
 def check_not_reserved(context: Context, message: pb.Message) -> None:
-    """Raise `MqttError` if a client's message would pass for one of these."""
+    """Raise `MqttError` if a client publishes below `$presence` while the Store publishes presence messages there."""
     if context.settings.publish_presence and message.address.partition(".")[0] == TOPIC:
         problem = f"only the Store publishes below {TOPIC}: use another topic"
         raise MqttError(Reason.NOT_AUTHORIZED, problem, "ACCESS_DENIED")

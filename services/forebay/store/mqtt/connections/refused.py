@@ -1,4 +1,7 @@
-"""Keeps the messages whose refusal an MQTT 3 client would take for an acknowledgement."""
+"""Saves the messages that MQTT 3 clients publish but the Store refuses, so that they are not lost.
+
+MQTT 3 has no negative acknowledgement, so the client cannot learn that its message was refused.
+"""
 
 import asyncio
 import json
@@ -18,19 +21,33 @@ QUEUE = "amq.mqtt.refused"
 MAX_MESSAGES = 100_000
 MAX_BYTES = 128 << 20
 LIMITS = {"x-max-length": MAX_MESSAGES, "x-max-length-bytes": MAX_BYTES}
-"""A client needs no permission to add to the queue, so that drops its oldest messages beyond these."""
+"""Queue arguments that limit the number and total size of the saved refused MQTT messages.
+
+Any client can add to that queue, without needing a permission. The queue therefore drops its oldest messages when it
+exceeds these limits.
+"""
 MAX_SOURCE_LENGTH = 256
-"""A client ID can have 64 KiB, and those of all senders are in memory while their messages give way."""
+"""Maximum length of the sender name by which refused MQTT messages are grouped for dropping.
+
+The names of all senders are in memory during that choice, and a client ID alone can be 64 KiB long.
+"""
 
 
 class RefusedMessages:
-    """The queues of refused messages, and their `Holder`. Each virtual host gets one with its first such message."""
+    """Manages the queues that save the messages of MQTT 3 clients that the Store has refused.
+
+    Each virtual host gets such a queue when its first message is saved. The class implements `Holder`, so the Store can
+    ask it to drop messages when disk space runs short.
+    """
 
     def __init__(self, broker: Broker) -> None:
         self._broker = broker
 
     async def keep(self, sender: ClientKey, envelope: Envelope, payload: bytes) -> str | None:
-        """Store the message of a denied MQTT 3 envelope. Returns None once it is durable, or else why it is not."""
+        """Save a message that an MQTT 3 client was not allowed to publish in the queue of refused messages.
+
+        Return None once the message is safely on disk, or the reason why it could not be saved.
+        """
         broker = self._broker
         name = qualify(sender.host, QUEUE)
         try:
@@ -53,11 +70,14 @@ class RefusedMessages:
         return {host: queue.ready_bytes for host in self._broker.hosts if (queue := self._queue(host))}
 
     def may_drop(self, host: str) -> bool:
-        """Return whether a virtual host has such a queue."""
+        """Return whether a virtual host has a queue of refused MQTT 3 messages, which can be dropped for space."""
         return self._queue(host) is not None
 
     async def free(self, host: str, size: Callable[[], int]) -> None:
-        """Drop the oldest messages of the clients that have the most."""
+        """Free about `size()` bytes of disk space by dropping saved messages that the Store had refused.
+
+        The clients with the most such data lose their oldest messages.
+        """
         if queue := self._queue(host):
             await queue.shed(size, _client_of)
 

@@ -1,4 +1,7 @@
-"""Finds where the messages of a connection go, once for all that have the same topic and options."""
+"""Finds the destination queues of the messages that an MQTT connection publishes.
+
+The result is reused for further messages that have the same topic and options.
+"""
 
 from dataclasses import dataclass
 
@@ -28,18 +31,30 @@ class Envelope:
     serialized: bytes
     denial: MqttError | None
     version: int = -1
-    """That of the topology for which the following fields hold."""
+    """The version of the Store's exchanges and bindings from which this message's routing was computed.
+
+    If the current version differs, cached fields such as `targets` must be computed again.
+    """
     targets: tuple[str, ...] = ()
     groups: tuple[str, ...] = ()
-    """With QoS 0, the queues of shared subscriptions, which are then not among the `targets`."""
+    """The queues of the shared subscriptions that match this message, if it has QoS 0.
+
+    These queues are left out of `targets`, which lists the message's other destinations.
+    """
     skips_log: bool = False
-    """Whether it has subscribers that get it from memory."""
+    """Whether this QoS 0 message goes to its subscribers from memory, bypassing the stored message log."""
     is_plain: bool = False
-    """Whether it has QoS 1 and targets, and needs no check for each message."""
+    """Whether further messages with the same topic and options may take the fast path for publishing.
+
+    That requires QoS 1, at least one destination queue, and no retain flag.
+    """
 
 
 class RecentRoutes(dict[str, tuple[str, ...]]):
-    """The queues for a connection's first few addresses. Those of a whole fleet do not fit in the topology's cache."""
+    """One connection's cache of the destination queues for the first few topics that it publishes to.
+
+    The Store also has a routing cache for all connections, but that is too small for the topics of many devices.
+    """
 
     __slots__ = ("version",)
 
@@ -48,7 +63,11 @@ class RecentRoutes(dict[str, tuple[str, ...]]):
 
 
 class Routes:
-    """Each connection keeps its own result, so the cost does not depend on the number of topics in the fleet."""
+    """Finds the destination queues of published MQTT messages.
+
+    Each connection caches its own results. Routing thus does not get slower as the number of topics across all devices
+    grows.
+    """
 
     def __init__(self, context: Context, topology: Topology, groups: SharedGroups) -> None:
         self.topology = topology
@@ -56,14 +75,14 @@ class Routes:
         self._context = context
 
     def update(self, envelope: Envelope, protocol_version: int, recent: RecentRoutes) -> None:
-        """Set the destinations of an envelope."""
+        """Set the destination queues in `envelope`, which holds the topic and options of a PUBLISH packet."""
         targets = self._targets(envelope, recent)
         if not envelope.qos:
             envelope.skips_log = MQTT_LOG in targets and not envelope.retain
             envelope.groups = tuple(self.groups.names.intersection(targets))
             if envelope.skips_log or envelope.groups:
                 targets = tuple(
-                    each for each in targets if each not in envelope.groups and (envelope.retain or each != MQTT_LOG)
+                    name for name in targets if name not in envelope.groups and (envelope.retain or name != MQTT_LOG)
                 )
         elif protocol_version < 5:
             targets = (AllOrNoneIfItFits if self._context.settings.acknowledges_refused else AllOrNone)(targets)

@@ -1,4 +1,7 @@
-"""Consumes from the queues of a connection's shared subscriptions."""
+"""Delivers the messages of MQTT shared subscriptions (`$share/...`) to one connection.
+
+Each shared subscription has a queue, from which the connection consumes.
+"""
 
 from collections import deque
 from collections.abc import Callable, Sequence
@@ -17,25 +20,31 @@ from forebay.store.queueing.delivery.consumers import Consumer
 
 
 class SharedDelivery(NamedTuple):
-    """A message that returns to its queue unless it is settled."""
+    """A message delivered through an MQTT shared subscription.
+
+    It returns to the subscription's queue unless it is acknowledged or otherwise settled.
+    """
 
     source: Subscription
     number: int
 
     def settle(self, disposition: int = pb.DISPOSITION_ACK) -> None:
-        """Remove it from its queue."""
+        """Settle the delivery in its queue, by default with an acknowledgement."""
         self.source.settle([(range(self.number, self.number + 1), disposition, 0)])
 
 
 class SharedConsumer:
-    """A `Receiver`. It calls `send` when it has added to `unsent`."""
+    """Consumes from the queues of one MQTT connection's shared subscriptions.
+
+    It appends the messages to `unsent`, and then calls the `send` callback so that the connection sends them.
+    """
 
     def __init__(
         self, link: Link, subscribe: SubscriptionFactory, limits: SharedLimits, prefetch: int, send: Callable[[], None]
     ) -> None:
         self.unsent: deque[tuple[SharedDelivery, Publication]] = deque()
         self.may_overtake = False
-        """Whether `unsent` may have a message with QoS 0, which a full window does not hold up."""
+        """Whether `unsent` may contain a QoS 0 message, which can be sent even if the send window is full."""
         self._link = link
         self._subscribe = subscribe
         self._limits = limits
@@ -43,10 +52,13 @@ class SharedConsumer:
         self._send = send
         self._active: dict[str, Subscription] = {}
         self._cancelled: list[Subscription] = []
-        """Those that still wait for acknowledgements."""
+        """The queue consumers that have been stopped, but whose deliveries are not all acknowledged yet."""
 
     def start(self, name: str, queue: Queue) -> None:
-        """Consume for a filter, which becomes the consumer's name. Raises `ServiceError`."""
+        """Start consuming from `queue`, the queue of the shared subscription with the topic filter `name`.
+
+        The consumer is named after the topic filter. Raises `ServiceError`.
+        """
         if name not in self._active:
             consumer = partial(Consumer, name, self._link.client.peer, prefetch=self._prefetch)
             subscription = self._subscribe(queue, consumer, self)
@@ -55,22 +67,28 @@ class SharedConsumer:
             self._active[name] = subscription
 
     def stop(self, name: str) -> None:
-        """Stop consuming for a filter."""
+        """Stop consuming from the queue of the shared subscription with the topic filter `name`.
+
+        Its unacknowledged messages can still be acknowledged.
+        """
         if subscription := self._active.pop(name, None):
             self._limits.members_change(subscription.queue, -1)
             subscription.cancel()
             self._cancelled.append(subscription)
-        for finished in [each for each in self._cancelled if not each.consumer.outstanding.count]:
+        for finished in [sub for sub in self._cancelled if not sub.consumer.outstanding.count]:
             finished.close()
             self._cancelled.remove(finished)
 
     def wake(self) -> None:
-        """Ask for more messages."""
+        """Ask the queues of all of the connection's shared subscriptions for more messages."""
         for subscription in self._active.values():
             subscription.wake()
 
     def close(self) -> None:
-        """Return the unacknowledged messages, for the other members of their groups."""
+        """Stop consuming, and requeue the unacknowledged messages of this connection's shared subscriptions.
+
+        Other subscribers in the same groups can then receive them.
+        """
         self.unsent.clear()
         for subscription in self._active.values():
             if subscription.started:
@@ -80,19 +98,25 @@ class SharedConsumer:
 
     @property
     def writable(self) -> bool:
-        """See `Receiver`."""
+        """Whether the receiver can accept another batch. See `Receiver`."""
         return not self.unsent
 
     def deliver(
         self, subscription: Subscription, contents: Sequence[bytes], earlier: Sequence[int], first: int
     ) -> None:
-        """See `Receiver`."""
+        """Accept messages from a shared subscription's queue, and have them sent to the client.
+
+        The deliveries are numbered consecutively from `first`. See `Receiver`.
+        """
         for number, content in enumerate(contents, first):
             self.unsent.append((SharedDelivery(subscription, number), Publication(content)))
         self.may_overtake = True
         self._send()
 
     def cancelled(self, subscription: Subscription, error: ServiceError) -> None:
-        """See `Receiver`. The client's next connection opens the queue again."""
+        """Close the MQTT connection, because a shared subscription's queue has cancelled its consumer.
+
+        The client starts consuming from the queue again when it reconnects.
+        """
         if subscription.started:
             self._link.fail(MqttError.of(error))

@@ -1,4 +1,7 @@
-"""Handles SUBSCRIBE and UNSUBSCRIBE. A connection can end at any `await`, and must then leave its session alone."""
+"""Handles MQTT SUBSCRIBE and UNSUBSCRIBE packets.
+
+The connection may close during any `await`. The code must not change the session after that.
+"""
 
 import asyncio
 from collections.abc import Sequence
@@ -34,7 +37,10 @@ class Subscribing:
         self._delivering = delivering
 
     async def subscribe(self, bodies: Sequence[bytes]) -> None:
-        """Add the subscriptions of consecutive packets, and answer when they are stored."""
+        """Add the subscriptions from several consecutive SUBSCRIBE packets, whose bodies are `bodies`.
+
+        The SUBACKs are sent once the subscriptions have been stored.
+        """
         replies: list[bytes] = []
         try:
             for body in bodies:
@@ -58,7 +64,7 @@ class Subscribing:
         self._delivering.send()
 
     async def _subscribe_all(self, packet_id: int, filters: Sequence[tuple[str, Options]]) -> bytes:
-        """Handle one packet, and return its SUBACK."""
+        """Subscribe to the topic filters of one SUBSCRIBE packet, and return the encoded SUBACK."""
         codes = list[int]()
         problem = ""
         for name, options in filters:
@@ -129,7 +135,10 @@ class Subscribing:
             self._delivering.shared.start(name, queue)
 
     async def resume_shared(self) -> None:
-        """Consume for the shared subscriptions of a resumed session, if they are still allowed."""
+        """Start consuming from the queues of a session's shared subscriptions after its client reconnects.
+
+        Subscriptions that the client's permissions no longer allow are skipped.
+        """
         for name, subscription in list(self._session.subscriptions.items()):
             if subscription.filter.group and not self._link.closed:
                 try:
@@ -140,7 +149,10 @@ class Subscribing:
                     await self._consume(name, subscription.filter)
 
     async def unsubscribe(self, bodies: Sequence[bytes]) -> None:
-        """Remove the subscriptions of consecutive packets, and answer when that is stored."""
+        """Remove the subscriptions named in several consecutive UNSUBSCRIBE packets, whose bodies are `bodies`.
+
+        The UNSUBACKs are sent once the removals have been stored.
+        """
         replies = []
         try:
             for body in bodies:

@@ -1,1 +1,1 @@
-"""Loads the retained messages and sessions of another MQTT broker."""
+"""Imports the retained messages and sessions of another MQTT broker into a Store."""

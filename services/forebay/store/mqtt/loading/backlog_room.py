@@ -1,4 +1,8 @@
-"""Admits only those loaded messages that the backlogs can keep, since no later run restores one that was trimmed."""
+"""Checks that the sessions have space for a message before it is imported from another broker.
+
+Accepting the message and dropping it later would lose it for good, because a repeated import skips the messages that
+were already accepted.
+"""
 
 from collections import Counter
 
@@ -9,11 +13,11 @@ from forebay.store.mqtt.server import MqttServer
 from forebay.store.mqtt.sessions.session import ClientSession
 
 STAMP_BYTES = 32
-"""An upper bound on what the log adds to a message."""
+"""An upper bound on the bytes of metadata that are added to a message when it is stored for MQTT."""
 
 
 class BacklogRoom:
-    """Counts what one request adds to a virtual host."""
+    """Tracks the backlog space that one request to import another broker's MQTT state uses in a virtual host."""
 
     def __init__(self, server: MqttServer, host: str) -> None:
         self._settings = server.context.settings
@@ -23,7 +27,10 @@ class BacklogRoom:
         self._bytes: Counter[ClientSession] = Counter()
 
     def reserve(self, session: ClientSession, size: int, *, feeds: int, is_unsent: bool, is_first: bool) -> str:
-        """Take room for one recipient of a message, or return why there is none. The first pays for the content."""
+        """Reserve space to queue an imported message for one session. Return "", or why there is no space.
+
+        A message is stored once for all sessions, so its disk space is reserved only for the first one (`is_first`).
+        """
         size += STAMP_BYTES
         outbox = session.outbox
         count = outbox.backlog.count + self._messages[session] + is_unsent
@@ -48,13 +55,20 @@ class BacklogRoom:
 
 
 class Gaps:
-    """The first refused message of each session. Later ones wait for it, so that another run keeps their order."""
+    """Keeps each session's messages in order while they are imported from another broker.
+
+    Once a message is refused, the session's later messages are refused too. A retry can then import them in order.
+    """
 
     def __init__(self) -> None:
         self._first: dict[str, tuple[int, str]] = {}
 
     def problem(self, session: ClientSession, message_id: int) -> str:
-        """Return why an earlier message was refused, if any. Offering that one again closes the gap."""
+        """Return why an imported message must be refused to keep its session's messages in order, or "".
+
+        That is the case if an earlier message for the session was refused. The block is lifted when that earlier
+        message is offered again.
+        """
         first, problem = self._first.get(session.id, (message_id, ""))
         if message_id > first:
             return problem
@@ -62,9 +76,9 @@ class Gaps:
         return ""
 
     def add(self, session: ClientSession, message_id: int, problem: str) -> None:
-        """Note a refusal."""
+        """Record that an imported message of a session was refused, unless an earlier one already was."""
         self._first.setdefault(session.id, (message_id, problem))
 
     def clear(self) -> None:
-        """Forget the refusals of an earlier run."""
+        """Forget which messages an earlier import refused, so that later messages are accepted again."""
         self._first.clear()

@@ -18,14 +18,14 @@ from forebay.store.mqtt.loading.session_loader import SessionLoader
 from forebay.store.mqtt.server import MqttServer
 
 MAX_ENTRIES = 1000
-"""Sessions or messages per request."""
+"""Maximum number of sessions or messages in one request."""
 MAX_PARTS = 100_000
-"""Subscriptions or recipients per request."""
+"""Maximum total number of subscriptions and message recipients in one import request."""
 MAX_IDENTIFIER = (1 << 28) - 1
 
 
 class StateLoader:
-    """Loads the state of another broker."""
+    """Imports the MQTT sessions and messages of another broker, as sent in `LoadMqttState` requests."""
 
     def __init__(self, broker: Broker, server: MqttServer, authenticator: Authenticator) -> None:
         self._broker = broker
@@ -37,7 +37,10 @@ class StateLoader:
         broker.memory.other_uses.append(lambda: self._ledger.memory_bytes if server.ready.is_set() else 0)
 
     async def load(self, caller: Session, request: pb.LoadMqttStateRequest) -> pb.LoadMqttStateResponse:
-        """Return when the request's items are on the in-sync replicas. Raises `ServiceError`."""
+        """Import the sessions or messages of another broker from one `LoadMqttState` request.
+
+        It returns once they are on the in-sync replicas. Raises `ServiceError`.
+        """
         _check_access(caller, request.virtual_host)
         _check_request(request)
         await self._turn.acquire()
@@ -76,19 +79,22 @@ class StateLoader:
         return outcomes.response()
 
     def _totals(self, host: str) -> pb.MqttTotals:
-        sessions = [each for each in self._server.sessions.by_key.values() if each.id and each.key.host == host]
+        sessions = [s for s in self._server.sessions.by_key.values() if s.id and s.key.host == host]
         retained = self._server.sessions.dispatcher.retained.all(self._server.context.now_ms)
         return pb.MqttTotals(
-            retained=sum(each.host == host for each in retained),
+            retained=sum(topic.host == host for topic in retained),
             sessions=len(sessions),
-            subscriptions=sum(len(each.subscriptions) for each in sessions),
-            queued=sum(each.outbox.unsent + sum(map(bool, each.outbox.in_flight.values())) for each in sessions),
+            subscriptions=sum(len(session.subscriptions) for session in sessions),
+            queued=sum(s.outbox.unsent + sum(map(bool, s.outbox.in_flight.values())) for s in sessions),
             dropped=self._server.context.limit_drops[host],
         )
 
 
 def _check_access(caller: Session, host: str) -> None:
-    """The caller acts for every client of the virtual host."""
+    """Raise `PermissionDeniedError` unless the caller has full access to the virtual host.
+
+    An import needs that, because it creates sessions and messages on behalf of any client of the host.
+    """
     if not caller.principal.has_full_access(host):
         problem = f"user '{caller.principal.name}' may not load MQTT state into the virtual host {host!r}"
         remedy = "give it the tag administrator, and read and write on everything in that vhost"
@@ -99,14 +105,17 @@ def _check_request(request: pb.LoadMqttStateRequest) -> None:
     if request.sessions and request.messages:
         raise invalid("messages", len(request.messages), "none in a request with sessions")
     _check_range("sessions or messages", [len(request.sessions) + len(request.messages)], 0, MAX_ENTRIES)
-    subscriptions = [each for session in request.sessions for each in session.subscriptions]
-    recipients = [each for message in request.messages for each in message.recipients]
+    subscriptions = [sub for session in request.sessions for sub in session.subscriptions]
+    recipients = [recipient for message in request.messages for recipient in message.recipients]
     _check_range("subscriptions or recipients", [len(subscriptions) + len(recipients)], 0, MAX_PARTS)
     for parts in subscriptions, recipients, request.messages:
-        _check_range("qos", (each.qos for each in parts), 0, 2)
-    _check_range("identifier", (each.identifier for each in subscriptions), 0, MAX_IDENTIFIER)
+        _check_range("qos", (part.qos for part in parts), 0, 2)
+    _check_range("identifier", (sub.identifier for sub in subscriptions), 0, MAX_IDENTIFIER)
     _check_range(
-        "uncompleted", (each for session in request.sessions for each in session.uncompleted), 1, MAX_PACKET_ID
+        "uncompleted",
+        (packet_id for session in request.sessions for packet_id in session.uncompleted),
+        1,
+        MAX_PACKET_ID,
     )
     for recipient in recipients:
         _check_range("packet_id", [recipient.packet_id], 0, MAX_PACKET_ID if recipient.qos else 0)

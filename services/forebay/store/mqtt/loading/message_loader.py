@@ -1,4 +1,4 @@
-"""Loads the retained, queued and unreleased messages of another broker."""
+"""Imports another broker's retained messages, queued messages, and QoS 2 messages that await PUBREL."""
 
 import asyncio
 from collections.abc import Iterator, Sequence
@@ -29,7 +29,7 @@ _REFUSED_BEFORE = "there was no room before the Store was interrupted: try again
 
 
 class _Ready(NamedTuple):
-    """A message to publish, and the items that it stands for."""
+    """An imported message that is ready to publish, with the indexes of the request items that it covers."""
 
     number: int
     message: pb.Message
@@ -38,7 +38,11 @@ class _Ready(NamedTuple):
 
 
 class MessageLoader:
-    """Serves one request. Retained and queued messages reach no queue and no other subscriber."""
+    """Imports the messages in one `LoadMqttState` request, which come from another MQTT broker.
+
+    A retained message is only retained, and a queued message goes only to the sessions that were waiting for it. A
+    received QoS 2 message that awaits PUBREL is routed like a published one.
+    """
 
     def __init__(
         self, broker: Broker, server: MqttServer, logins: Logins, ledger: Ledger, gaps: Gaps, host: str
@@ -54,12 +58,19 @@ class MessageLoader:
         self._outcomes: Outcomes
         self._room: BacklogRoom
         self._refused_before: set[int] | None = None
-        """The decision of an interrupted attempt. It must stand, because the messages may be stored already."""
+        """The indexes of the items that an earlier, interrupted attempt at this import request refused.
+
+        It is None on the first attempt. A retry must refuse exactly the same items, because the other messages may
+        already be stored.
+        """
 
     async def load(self, messages: Sequence[pb.LoadedMessage]) -> Outcomes:
-        """Store what the Store has never had. The next flush of the table records that."""
-        digests = [each for message in messages for each in self._digests(message)]
-        ids = [each.id for each in messages]
+        """Store the messages that have not been imported before.
+
+        The session table's next flush records them as imported.
+        """
+        digests = [value for message in messages for value in self._digests(message)]
+        ids = [message.id for message in messages]
         self._outcomes = outcomes = Outcomes(digests, self._ledger.known(digests, ids))
         if not any(map(outcomes.is_open, range(len(digests)))):
             return outcomes
@@ -75,8 +86,8 @@ class MessageLoader:
         ready += self._prepare_all(messages, queued=False)
         ready.sort(key=attrgetter("number"))
         positions, refusals = self._publish(ready, origin)
-        for each, refusal in zip(ready, await asyncio.gather(*refusals), strict=True):
-            outcomes.set(each.items, pb.LOAD_OUTCOME_REFUSED if refusal else pb.LOAD_OUTCOME_LOADED, refusal or "")
+        for entry, refusal in zip(ready, await asyncio.gather(*refusals), strict=True):
+            outcomes.set(entry.items, pb.LOAD_OUTCOME_REFUSED if refusal else pb.LOAD_OUTCOME_LOADED, refusal or "")
         self._ledger.add(outcomes.final, ids, positions)
         self._ledger.finish(request)
         await self._catch_up()
@@ -90,7 +101,7 @@ class MessageLoader:
     def _digests(self, loaded: pb.LoadedMessage) -> list[int]:
         own = digest(self._host, loaded.id, loaded.topic, bool(loaded.packet_id), content=loaded.payload)
         heeded = self._logins.heeded
-        return [digest(str(own), heeded(each.user), each.client_id) for each in loaded.recipients] or [own]
+        return [digest(str(own), heeded(to.user), to.client_id) for to in loaded.recipients] or [own]
 
     def _prepare_all(self, messages: Sequence[pb.LoadedMessage], *, queued: bool) -> Iterator[_Ready]:
         first = 0
@@ -137,7 +148,11 @@ class MessageLoader:
         return message
 
     def _reserve_retained(self, loaded: pb.LoadedMessage, message: pb.Message) -> bool:
-        """Return False if the Store's value is newer, which any is that was not loaded. Raises `MqttError`."""
+        """Reserve quota for a retained message that is imported from another broker.
+
+        Return False if the topic already has a newer retained message. A message that was published directly to this
+        Store always counts as newer. Raises `MqttError`.
+        """
         dispatcher = self._sessions.dispatcher
         changed_since = partial(dispatcher.retained.changed_since, self._host, loaded.topic)
         if changed_since(_BEYOND_THE_LOG):  # That message may still be refused.
@@ -149,17 +164,23 @@ class MessageLoader:
         return True
 
     def _remember_receipt(self, loaded: pb.LoadedMessage, message: pb.Message) -> None:
-        """Recognize the message if its publisher sends it again, for want of PUBREC."""
+        """Record the packet ID of an imported QoS 2 message in its publisher's session.
+
+        If the publisher never got PUBREC and resends the message, it is then recognized as a duplicate.
+        """
         session = self._sessions.by_key.get(self._logins.key_of(self._host, loaded.user, loaded.client_id))
         receipts = self._sessions.receipts
         if session and not session.connection and not receipts.has(session, loaded.packet_id):
             receipts.store(receipts.create(session, loaded.packet_id, checksum_of(message.address, message.body)))
 
     def _add_recipients(self, loaded: pb.LoadedMessage, message: pb.Message, items: range) -> list[int]:
-        """Name the sessions that take a message in it, and return their items."""
+        """Address an imported message to those of its recipient sessions that can accept it.
+
+        `items` has the index of each recipient in the import request. Return the indexes of the accepted recipients.
+        """
         candidates = list(self._find_recipients(loaded, items))
         # The names are part of the size that counts toward the limits.
-        size = message.ByteSize() + pb.MqttOrigin(recipients=(each for _, _, each in candidates)).ByteSize()
+        size = message.ByteSize() + pb.MqttOrigin(recipients=(to for _, _, to in candidates)).ByteSize()
         accepted: list[int] = []
         for item, session, recipient in candidates:
             if self._refused_before is None:
@@ -201,7 +222,11 @@ class MessageLoader:
                 self._outcomes.set([item], pb.LOAD_OUTCOME_SUPERSEDED)
 
     def _publish(self, ready: Sequence[_Ready], first: Origin) -> tuple[range, list[asyncio.Future[str | None]]]:
-        """Return the positions that the messages take in the log, and the future refusal of each."""
+        """Publish imported messages.
+
+        Return their range of positions in the MQTT message log, and a future for each. A future's result is the reason
+        for a refusal, or None.
+        """
         publisher = self._broker.publisher
         publisher.flush()
         start = self._sessions.dispatcher.end

@@ -19,7 +19,10 @@ from forebay.store.mqtt.wire.topics import Filter
 
 
 class SessionLoader:
-    """A session appears together with its subscriptions, since a client that resumes it will not subscribe again."""
+    """Imports sessions from another broker.
+
+    Each session is added together with its subscriptions, because a client that resumes it will not subscribe again.
+    """
 
     def __init__(self, context: Context, sessions: Sessions, logins: Logins, ledger: Ledger) -> None:
         self._context = context
@@ -28,8 +31,11 @@ class SessionLoader:
         self._ledger = ledger
 
     def load(self, host: str, sessions: Sequence[pb.LoadedSession]) -> Outcomes:
-        """Add what the Store has never had. The next flush of the table stores it."""
-        digests = [each for session in sessions for each in _digests(host, session)]
+        """Import another broker's sessions and subscriptions, skipping those that were imported before.
+
+        They are written to disk at the next flush of the session table.
+        """
+        digests = [digest for session in sessions for digest in _digests(host, session)]
         outcomes = Outcomes(digests, self._ledger.known(digests))
         first = 0
         for loaded in sessions:
@@ -71,7 +77,10 @@ class SessionLoader:
         return session
 
     def _subscribe(self, session: ClientSession, loaded: pb.LoadedSubscription) -> None:
-        """The client's permissions apply as to any subscription: it gets only the topics that it may read."""
+        """Add a subscription that is imported from another broker to a session.
+
+        The client's permissions apply as usual, so it receives only the topics that it may read.
+        """
         parsed = Filter.parse(loaded.filter)
         if parsed.group or not is_valid_text(loaded.filter):
             problem = f"the filter {loaded.filter!r:.80} is shared or has control characters"

@@ -1,4 +1,4 @@
-"""The retained message of each topic, as an index into the message log."""
+"""Tracks each topic's retained message, by its position in the MQTT message log."""
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
@@ -18,10 +18,10 @@ from forebay.store.mqtt.wire.messages import Publication
 
 @dataclass(slots=True, eq=False)
 class RetainedTopic:
-    """The newest message with the retain flag on a topic. It pins that message in the log."""
+    """A topic's newest message with the retain flag. This object keeps that message in the MQTT message log."""
 
     owner: Owner
-    """Its publisher."""
+    """The login that published the retained message, and is charged for it."""
     topic: str
     position: int
     size: int
@@ -29,16 +29,16 @@ class RetainedTopic:
     taken_ms: int
     qos: int
     deleted: bool
-    """Whether that message is empty or has expired."""
+    """Whether the topic's retained message has been deleted, by an empty payload or by expiring."""
 
     @property
     def host(self) -> str:
-        """The virtual host."""
+        """The virtual host that this topic belongs to."""
         return self.owner.host
 
 
 class _Growth(NamedTuple):
-    """What an accepted message will add."""
+    """The messages, bytes and memory that an accepted retained message will add once it is stored."""
 
     owner: Owner
     messages: int
@@ -47,27 +47,34 @@ class _Growth(NamedTuple):
 
 
 class RetainedMessages:
-    """The index is rebuilt from the log at each start."""
+    """An in-memory index of each topic's retained message.
+
+    It is rebuilt from the stored MQTT message log at each start.
+    """
 
     def __init__(self, log: MessageLog, quotas: MqttQuotas) -> None:
         self.count = 0
         self.size_bytes = 0
         self.newest = -1
-        """The position of the last change."""
+        """The log position of the newest message that set or deleted a retained message; -1 for none."""
         self._log = log
         self._topics = defaultdict[str, TopicIndex[RetainedTopic]](TopicIndex)
-        """By virtual host."""
+        """The index of retained topics, by virtual host."""
         self._older: Counter[RetainedTopic] = Counter()
-        """Replaced messages that sessions still wait for. A deletion stays with them, or a restart would undo it."""
+        """For each topic, the number of its former retained messages that are still in the message log.
+
+        While there are any, the empty message that deleted a topic's retained message must be kept too. Otherwise, a
+        restart would bring an old message back.
+        """
         self._expected: dict[tuple[str, str], _Growth] = {}
         self._memory_quota = quotas.retained
-        """It includes what is expected, like `_size_quota`."""
+        """The quota for the memory of retained messages. It includes reservations for messages about to be stored."""
         self._size_quota = quotas.retained_bytes
         self._memory_quota.clear()
         self._size_quota.clear()
 
     def reserve(self, owner: Owner, topic: str, size: int) -> None:
-        """Accept a message that is about to be published. Raises `MqttError` at a limit."""
+        """Reserve quota for a retained message that is about to be published. Raises `MqttError` at a limit."""
         known = self._topics[owner.host].get(topic)
         if known and not known.deleted:
             growth = _Growth(owner, 0, max(0, size - known.size), 0)
@@ -98,7 +105,10 @@ class RetainedMessages:
             self._size_quota.add(growth.owner.host, sign * growth.size, sign * growth.size)
 
     def add(self, entry: Entry, publication: Publication) -> None:
-        """Replace or delete the message of a topic."""
+        """Make a newly stored message the retained message of its topic.
+
+        An empty payload deletes the topic's retained message instead.
+        """
         owner = publication.sender.owner
         topic = publication.topic
         if expected := self._expected.pop((owner.host, topic), None):
@@ -130,47 +140,59 @@ class RetainedMessages:
             self._forget_if_unused(current)
 
     def entry(self, retained: RetainedTopic) -> Entry:
-        """Return a new reference to the message of a topic."""
+        """Return a new handle to a topic's retained message in the message log."""
         return self._log.entry_at(retained.position, retained.size, retained.expires_ms, retained.host)
 
     def get(self, host: str, topic: str) -> RetainedTopic | None:
-        """Return the record of a topic, also if its message has been deleted."""
+        """Return a topic's entry in the index of retained messages, or None.
+
+        The entry can still exist after the topic's message has been deleted.
+        """
         return self._topics[host].get(topic)
 
     def has(self, host: str, topic: str) -> bool:
-        """Return whether a topic has a message."""
+        """Return whether a topic has a retained message that has not been deleted."""
         current = self._topics[host].get(topic)
         return current is not None and not current.deleted
 
     def changed_since(self, host: str, topic: str, position: int) -> bool:
-        """Return whether a topic has a message from this position on, or is about to get one."""
+        """Return whether a topic's retained message is stored at or after `position` in the message log.
+
+        Also return True if a new retained message for the topic is about to be stored.
+        """
         current = self._topics[host].get(topic)
         return (host, topic) in self._expected or (current is not None and current.position >= position)
 
     def matching(self, host: str, pattern: str, now_ms: int) -> list[RetainedTopic]:
-        """Return the messages that a filter matches, oldest first."""
+        """Return the retained messages that a topic filter matches, oldest first."""
         return sorted(_current(self._topics[host].matching(pattern), now_ms), key=attrgetter("position"))
 
     def all(self, now_ms: int) -> list[RetainedTopic]:
-        """Return every message."""
+        """Return the current retained messages of all topics in all virtual hosts."""
         return _current(self._all(), now_ms)
 
     def _all(self) -> Iterator[RetainedTopic]:
         return chain.from_iterable(self._topics.values())
 
     def sweep(self, now_ms: int) -> None:
-        """Delete the expired messages, and the reservations of messages that were refused after all."""
+        """Delete the retained messages that have expired.
+
+        Also free the quota that is still reserved for retained messages which were never stored.
+        """
         for expected in self._expected.values():
             self._charge(expected, -1)
         self._expected = {}
-        for current in [each for each in self._all() if 0 < each.expires_ms <= now_ms]:
+        for current in [topic for topic in self._all() if 0 < topic.expires_ms <= now_ms]:
             self._count(current, -1)
             current.deleted = True
             self._count(current, 1)
             self._forget_if_unused(current)
 
     def _count(self, current: RetainedTopic, sign: int) -> None:
-        """Add a topic to the totals, or remove it. A deleted one takes only memory."""
+        """Add a topic's retained message to the totals and quotas if `sign` is 1, or subtract it if -1.
+
+        A topic whose message was deleted counts only toward memory.
+        """
         messages = 0 if current.deleted else sign
         size = messages * current.size
         self.count += messages
@@ -192,7 +214,7 @@ class RetainedMessages:
 
 
 def _current(topics: Iterable[RetainedTopic], now_ms: int) -> list[RetainedTopic]:
-    return [each for each in topics if not (each.deleted or 0 < each.expires_ms <= now_ms)]
+    return [topic for topic in topics if not (topic.deleted or 0 < topic.expires_ms <= now_ms)]
 
 
 def _memory(topic: str) -> int:

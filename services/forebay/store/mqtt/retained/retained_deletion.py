@@ -1,4 +1,7 @@
-"""Deletes retained MQTT messages as a client would, with empty ones, but without a copy for any queue."""
+"""Deletes retained MQTT messages by publishing an empty retained message to each topic.
+
+Unlike a client's empty message, it is not routed to the queues that are bound to the topic.
+"""
 
 import asyncio
 from collections.abc import Sequence
@@ -16,7 +19,10 @@ BATCH = 1000
 
 
 async def delete_topics(session: Session, request: pb.DeleteRetainedRequest, topics: Sequence[str]) -> None:
-    """Delete the messages of all these topics, or of none if one is not permitted. Raises `ServiceError`."""
+    """Delete the retained messages of these topics.
+
+    If the caller may not publish to one of the topics, nothing is deleted. Raises `ServiceError`.
+    """
     exchange = qualify(request.virtual_host, TOPIC_EXCHANGE)
     addresses = list(map(swap_separators, topics))
     for address in addresses:
@@ -26,9 +32,7 @@ async def delete_topics(session: Session, request: pb.DeleteRetainedRequest, top
     )
     origin = pb.MqttOrigin(user=session.principal.name, retain=True)
     for start in range(0, len(addresses), BATCH):
-        messages = [
-            pb.Message(address=each, exchange=exchange, mqtt=origin) for each in addresses[start : start + BATCH]
-        ]
+        messages = [pb.Message(address=key, exchange=exchange, mqtt=origin) for key in addresses[start : start + BATCH]]
         await _publish(session.broker.publisher, messages)
 
 

@@ -1,4 +1,7 @@
-"""The retained messages that match a subscription, in the order of the log. Equal subscriptions share one list."""
+"""Finds and caches the list of retained messages that match a subscription, oldest first.
+
+Subscriptions with the same topic filter and permissions share one list.
+"""
 
 from array import array
 from bisect import bisect_left, bisect_right
@@ -13,26 +16,36 @@ from forebay.store.mqtt.context import Context
 from forebay.store.mqtt.retained.retained import RetainedMessages, RetainedTopic
 
 PAGE_MESSAGES = 128
-"""Messages that a session takes from a list at a time. A list that is no longer than this is not kept."""
+"""Number of retained messages that a new subscription reads at a time from the list of its matches.
+
+Only lists that are longer than this are cached.
+"""
 ITEM_BYTES = 16
 FREE_SHARE = 0.25
-"""The part of the unused memory that the lists may take."""
+"""Fraction of the unused memory budget that the cached lists of retained messages may use."""
 
 
 class Selection(NamedTuple):
-    """What a subscription may read."""
+    """The virtual host and the permitted topic filters that select a subscription's retained messages."""
 
     host: str
     scopes: tuple[Scope, ...]
 
 
 class Page(NamedTuple):
-    """Consecutive messages of a list. A topic that has moved to another position has been replaced."""
+    """One page from the list of the retained messages that match a subscription.
+
+    `positions` has each message's log position at the time when the list was made. If the corresponding item in
+    `topics` now has another position, that retained message has been replaced.
+    """
 
     positions: "array[int]"
     topics: list[RetainedTopic]
     remaining: int
-    """The number of messages from this page on, as far as the list knows them."""
+    """The number of matching retained messages on this page and on all later pages.
+
+    It comes from a cached list, which may lack the newest messages.
+    """
     is_last: bool
 
 
@@ -41,12 +54,18 @@ class _List:
     positions: "array[int]"
     topics: list[RetainedTopic]
     newest: int
-    """The position up to which it is complete."""
+    """The log position of the Store's newest retained message when this list of matches was made.
+
+    Messages that were retained later are missing from the list.
+    """
     is_used: bool = True
 
 
 class RetainedLists:
-    """A cache, which pins nothing in the log."""
+    """Caches, for each subscription's topic filter, the list of the retained messages that match it.
+
+    The cache holds no references in the message log, so a listed message can still be deleted.
+    """
 
     def __init__(self, context: Context, retained: RetainedMessages) -> None:
         self.retained = retained
@@ -55,7 +74,10 @@ class RetainedLists:
         self._lists: OrderedDict[Selection, _List] = OrderedDict()
 
     def page(self, selection: Selection, first: int, last: int) -> Page:
-        """Return the first messages between two positions."""
+        """Return the first page of the retained messages that match `selection`, oldest first.
+
+        Only messages with log positions from `first` to `last` are included.
+        """
         last = min(last, self.retained.newest)
         found = self._lists.get(selection)
         # A list is renewed only for a session that has reached its end, which keeps searches rare.
@@ -73,10 +95,10 @@ class RetainedLists:
     def _search(self, selection: Selection) -> _List:
         now_ms = self._context.now_ms
         topics = [
-            each
+            match
             for scope in selection.scopes
-            for each in self.retained.matching(selection.host, scope.pattern, now_ms)
-            if is_in_scope(scope, each.topic)
+            for match in self.retained.matching(selection.host, scope.pattern, now_ms)
+            if is_in_scope(scope, match.topic)
         ]
         if len(selection.scopes) > 1:
             topics = sorted(set(topics), key=attrgetter("position"))
@@ -89,7 +111,10 @@ class RetainedLists:
         return found
 
     def give_way(self) -> None:
-        """Free the lists for which the memory is no longer unused, except the one that was used last."""
+        """Evict cached lists of retained messages until the cache is within its memory limit.
+
+        The least recently used lists go first, and the most recently used one always stays.
+        """
         limit = max(self._context.shares().deliveries, self._context.quotas.retained.free * FREE_SHARE)
         while len(self._lists) > 1 and self.size_bytes > limit:
             self._discard(next(iter(self._lists)))
@@ -99,7 +124,7 @@ class RetainedLists:
             self.size_bytes -= ITEM_BYTES * len(found.topics)
 
     def sweep(self) -> None:
-        """Free the lists that no session has used since the last call."""
+        """Evict the cached lists of retained messages that no session has used since the last call."""
         for selection, found in list(self._lists.items()):
             if not found.is_used:
                 self._discard(selection)

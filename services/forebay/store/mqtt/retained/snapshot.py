@@ -1,4 +1,4 @@
-"""The retained messages that one subscription has still to get: a range of positions, whatever their number."""
+"""The retained messages that one subscription has yet to receive, tracked as a range of log positions."""
 
 from forebay.store.mqtt.backlogs.feed import Delivery
 from forebay.store.mqtt.retained.retained import RetainedTopic
@@ -8,7 +8,11 @@ from forebay.util.topic_filters import covers
 
 
 class Snapshot:
-    """It skips a message that is replaced before its turn, because the subscription gets the newer one."""
+    """A cursor over the retained messages that a new subscription has yet to receive.
+
+    If a retained message is replaced before it has been sent, the cursor skips it. The subscription receives the
+    replacement as an ordinary message.
+    """
 
     __slots__ = ("_at", "_identifiers", "_lists", "_page", "_qos", "_selection", "_until", "count", "first", "last")
 
@@ -16,27 +20,38 @@ class Snapshot:
         self.first = first
         self.last = last
         self.count = 0
-        """The number of its messages, as of the last `peek`. Replaced ones may be among them."""
+        """The number of retained messages still to be sent to the subscription, as of the last `peek`.
+
+        It may include messages that have since been replaced by newer ones.
+        """
         self._lists = lists
         self._selection = selection
         self._qos = options.qos
         self._identifiers = (options.identifier,) if options.identifier else ()
         self._until = last
-        """Messages between `last` and this are included if they have QoS 0."""
+        """The highest log position from which this subscription is sent retained messages.
+
+        It equals `last` until `include_missed` raises it. Beyond `last`, only messages that are sent with QoS 0 are
+        included.
+        """
         self._page: Page | None = None
         self._at = 0
 
     def include_missed(self) -> None:
-        """Include the newer messages with QoS 0. An offline client has missed them, and would get no value at all."""
+        """Also send the retained QoS 0 messages that were published after the subscription was made.
+
+        A client does not receive QoS 0 messages while it is offline. If such a message replaced one that was still
+        unsent, the client would otherwise get no value for that topic.
+        """
         self._until = max(self._until, self._lists.retained.newest)
         self.pause()
 
     def pause(self) -> None:
-        """Free the memory that only sending needs."""
+        """Free the cached page of retained messages, which is needed only while they are being sent."""
         self._page = None
 
     def peek(self) -> int | None:
-        """Return the position of the next message; None at the end."""
+        """Return the log position of the subscription's next unsent retained message; None if there is none."""
         while page := self._current_page():
             position = page.positions[self._at]
             retained = page.topics[self._at]
@@ -47,7 +62,11 @@ class Snapshot:
         return None
 
     def take(self, oldest: float) -> Delivery | None:
-        """Remove the next message and return it with a reference, unless it lies after the position `oldest`."""
+        """Return the subscription's next unsent retained message as a delivery, and move past it.
+
+        Return None if there is no such message. Also return None if its log position is after `oldest`, the position of
+        the session's oldest other unsent message. The delivery holds a reference that keeps the message in the log.
+        """
         position = self.peek()
         if position is None or position > oldest or self._page is None:
             return None
@@ -56,18 +75,18 @@ class Snapshot:
         return Delivery(self._lists.retained.entry(retained), min(retained.qos, self._qos), True, self._identifiers)
 
     def next_with_qos_0(self) -> RetainedTopic | None:
-        """Return the next message if it will be sent with QoS 0."""
+        """Return the subscription's next unsent retained message if it will be sent with QoS 0, or else None."""
         if self.peek() is None or self._page is None:
             return None
         retained = self._page.topics[self._at]
         return None if retained.qos and self._qos else retained
 
     def position_of(self, topic: str) -> int:
-        """Return the position of its unsent message of a topic; -1 if there is none."""
+        """Return the log position of the unsent retained message of a topic; -1 if there is none."""
         retained = self._lists.retained.get(self._selection.host, topic)
         if retained is None or retained.deleted or not self.first <= retained.position <= self._until:
             return -1
-        is_selected = any(covers(each.pattern.split("/"), topic.split("/")) for each in self._selection.scopes)
+        is_selected = any(covers(s.pattern.split("/"), topic.split("/")) for s in self._selection.scopes)
         return retained.position if is_selected else -1
 
     def _advance(self, page: Page) -> None:

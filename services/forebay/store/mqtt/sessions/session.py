@@ -24,32 +24,38 @@ class TopicSubscription(NamedTuple):
     filter: Filter
     options: Options
     since: int
-    """The first position of the message log to which it applies."""
+    """The position in the MQTT message log from which this subscription receives messages."""
     grants: tuple[Grant, ...] = ()
-    """Empty for a shared subscription."""
+    """The topics of this subscription that the client is permitted to read, or was permitted earlier.
+
+    The tuple is empty for a shared subscription.
+    """
     readers: "tuple[Reader[ClientSession], ...]" = ()
-    """One for each grant that lasts."""
+    """The subscription's read cursors: one for each part of the filter that the client may still read."""
 
     @property
     def identifiers(self) -> tuple[int, ...]:
-        """Its subscription identifier, if it has one."""
+        """The subscription identifier as a tuple, which is empty if there is none."""
         return (self.options.identifier,) if self.options.identifier else ()
 
 
 class SessionConnection(Protocol):
-    """The connection that uses a session."""
+    """The interface through which an MQTT session uses its client's current connection."""
 
     def send_messages(self) -> None:
-        """Send as much of the outbox as the client accepts."""
+        """Send as many of the session's unsent messages as the client accepts."""
         ...
 
     def fail(self, error: MqttError) -> None:
-        """Leave the session at once, and close."""
+        """Close the connection with an MQTT error, and detach it from its session at once."""
         ...
 
 
 class ClientSession:
-    """`id` is the prefix of a persistent session's records, and empty for any other."""
+    """The session of one MQTT client, with its subscriptions and its undelivered messages.
+
+    For a persistent session, `id` identifies its records on disk. For other sessions, `id` is empty.
+    """
 
     __slots__ = (
         "connection",
@@ -69,13 +75,13 @@ class ClientSession:
         self.key = key
         self.id = id
         self.serial = next(_serials)
-        """Orders the sessions of this process by age."""
+        """Serial number that orders the sessions of this process by age."""
         self.expiry = expiry
-        """Seconds for which it outlasts a connection."""
+        """Seconds for which the session outlasts a connection."""
         self.ends_ms = ends_ms
-        """0 while it is connected."""
+        """Unix time in milliseconds at which the session expires, or 0 while its client is connected."""
         self.expected_until_ms = 0
-        """The end of the grace period, if the Store itself has ended its connection."""
+        """End of the grace period for reconnecting, in Unix milliseconds, if the Store itself ended the connection."""
         self.subscriptions: dict[str, TopicSubscription] = {}
         self.outbox: Outbox
         self.connection: SessionConnection | None = None
@@ -84,9 +90,12 @@ class ClientSession:
 
     @property
     def left_ms(self) -> int:
-        """The time at which its last connection ended. It is valid only with `ends_ms`."""
+        """Unix time in milliseconds at which the session's client last disconnected.
+
+        It is valid only while the session has an expiry time in `ends_ms`.
+        """
         return self.ends_ms - 1000 * self.expiry
 
     def is_absent(self, now_ms: int) -> bool:
-        """Return whether its client is offline, and is not expected back after an interruption."""
+        """Return whether the session's client is offline, and no grace period for its reconnection is running."""
         return bool(self.ends_ms) and now_ms >= self.expected_until_ms

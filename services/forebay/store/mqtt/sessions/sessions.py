@@ -23,10 +23,16 @@ if TYPE_CHECKING:
     from forebay.store.mqtt.backlogs.dispatcher import Dispatcher
 
 INTERRUPTIONS = ("RELAY_LOST", "USER_CHANGED", "QUEUE_CRASHED")
-"""The reasons for which the Store ends the connection of a healthy client, and expects it back."""
+"""The reasons for which the Store ends the connection of an MQTT client that has not failed.
+
+The client is then expected to reconnect.
+"""
 
 TIMER_SECONDS = 7200
-"""A session gets its timer only this long before it expires, to save memory. That exceeds any grace period."""
+"""A session gets an expiry timer only when it is due to expire within this many seconds.
+
+This saves the memory for the timers of all other sessions. The value is longer than any grace period for reconnecting.
+"""
 
 
 class Ending(NamedTuple):
@@ -35,11 +41,17 @@ class Ending(NamedTuple):
     reason: str
     detail: str
     position: int
-    """The end of the log when the client was last heard."""
+    """The position that the MQTT message log had reached when the client last sent data.
+
+    It shows which messages were stored after that.
+    """
 
 
 class Sessions:
-    """All sessions, with the state that ends with them. Apart from `load`, methods need a recovered `dispatcher`."""
+    """The registry of all MQTT sessions, which creates, resumes, expires and removes them.
+
+    All methods except `load` require `dispatcher` to be set and recovered.
+    """
 
     def __init__(
         self, context: Context, subscriptions: Subscriptions, receipts: Receipts, wills: Wills, presence: Presence
@@ -53,23 +65,30 @@ class Sessions:
         self._context = context
         self._review_timer: asyncio.TimerHandle | None = None
         self._in_doubt: dict[ClientKey, tuple[Ending, asyncio.Future[bool]]] = {}
-        """Ended connections whose mirror is being asked whether it still relays."""
+        """The clients whose connection through a mirror pod has closed, while the cause is still unknown.
+
+        Either the client or the mirror may have failed. Each value has the details of the close, and a future for
+        whether the mirror is still running.
+        """
 
     def load(self) -> int:
-        """Restore the persistent sessions. Returns a position of the log above all those that they refer to."""
+        """Restore the persistent sessions from their stored records.
+
+        Return a position in the MQTT message log that is beyond every message that those records refer to.
+        """
         context = self._context
         by_id = dict[str, ClientSession]()
         names = dict[str, str]()  # The sessions of a login share its strings.
         for key, stored in SESSION.items(context.table):
-            client = ClientKey(*(names.setdefault(each, each) for each in key))
+            client = ClientKey(*(names.setdefault(name, name) for name in key))
             session = self._add(ClientSession(client, *stored))
             by_id[session.id] = session
         self._expect_recent()
         self.subscriptions.load(by_id)
         self.receipts.load(by_id)
-        subscriptions = [each for session in by_id.values() for each in session.subscriptions.values()]
-        positions = [each.since for each in subscriptions]
-        positions += (grant.until or grant.since for each in subscriptions for grant in each.grants)
+        subscriptions = [sub for session in by_id.values() for sub in session.subscriptions.values()]
+        positions = [sub.since for sub in subscriptions]
+        positions += (grant.until or grant.since for sub in subscriptions for grant in sub.grants)
         for session_id, progress in PROGRESS.items(context.table):
             positions += progress.cursor, *(position + 1 for _, position, *_ in progress.in_flight)
             if session_id not in by_id:
@@ -78,7 +97,10 @@ class Sessions:
         return max(positions, default=0)
 
     def start_timers(self) -> None:
-        """Let the recovered sessions expire, but not before their clients have had time to return."""
+        """Start the expiry timers of the recovered sessions.
+
+        No session expires before its client has had the grace period to reconnect.
+        """
         self._expect_recent()
         for session in self.by_key.values():
             if not session.ends_ms:
@@ -87,7 +109,11 @@ class Sessions:
         self._review_timers()
 
     def _expect_recent(self) -> None:
-        """Give the grace period to the clients that were connected, or were still in the previous one."""
+        """Give recently connected clients a grace period in which to reconnect.
+
+        This applies to a client that was still connected, was already in a grace period, or disconnected less than one
+        grace period ago.
+        """
         until_ms = self._grace_end_ms()
         since_ms = self._context.now_ms - 1000 * self._context.grace_seconds
         for session in self.by_key.values():
@@ -105,7 +131,7 @@ class Sessions:
         self._review_timer = asyncio.get_running_loop().call_later(TIMER_SECONDS / 2, self._review_timers)
 
     def suspend(self, error: MqttError) -> None:
-        """Disconnect all clients, and stop the timers."""
+        """Disconnect all MQTT clients with `error`, and stop the sessions' timers and the message dispatcher."""
         self.subscriptions.groups.hold()
         if self._review_timer:
             self._review_timer.cancel()
@@ -118,7 +144,11 @@ class Sessions:
         self.dispatcher.stop()
 
     async def take_over(self, key: ClientKey, peer: str) -> None:
-        """End the previous connection of a client, and wait until it is known whether its will is due."""
+        """Disconnect any existing connection with this client ID, so that a new one can use the session.
+
+        If the old connection came through a mirror pod, wait for the check of whether that pod is still running. The
+        result decides whether the old connection's will message is published.
+        """
         while session := self.by_key.get(key):
             if session.connection:
                 problem = (
@@ -130,7 +160,11 @@ class Sessions:
             await asyncio.wait([self._in_doubt[key][1]])
 
     def prepare(self, key: ClientKey, *, clean: bool) -> bool:
-        """Return whether a connection resumes a session, right after `take_over`. Raises `MqttError` at the limit."""
+        """Return whether a connecting client has an existing session to resume.
+
+        With `clean` (MQTT's Clean Start), delete any existing session and return False. Call this right after
+        `take_over`. Raises `MqttError` if there is no memory for a new session.
+        """
         if key not in self.by_key:
             self._context.check_memory(key, session_bytes(key), sessions=1)
         if clean and key in self.by_key:
@@ -138,7 +172,10 @@ class Sessions:
         return key in self.by_key
 
     def attach(self, key: ClientKey, connection: SessionConnection, expiry: int) -> ClientSession:
-        """Give a connection its new or existing session, after `prepare`."""
+        """Attach a client's connection to its existing session or to a new one, and return that session.
+
+        Call it after `prepare`.
+        """
         if (session := self.by_key.get(key)) is None:
             session = self._add(ClientSession(key, secrets.token_hex(8) if expiry else "", expiry))
             session.outbox = Outbox(self.dispatcher.log)
@@ -166,7 +203,10 @@ class Sessions:
         return session
 
     def detach(self, session: ClientSession, ending: Ending, relay_works: asyncio.Future[bool] | None) -> None:
-        """Handle the end of a session's connection. With `relay_works`, a mirror may be the cause."""
+        """Take a session offline, because its connection has ended.
+
+        If a mirror pod relayed the connection, `relay_works` is a future for whether that mirror still runs.
+        """
         session.connection = None
         set_offline(session)
         session.outbox.pause()
@@ -179,7 +219,11 @@ class Sessions:
             self._disconnected(session, ending)
 
     def _resolve(self, key: ClientKey, answer: asyncio.Future[bool] | None = None) -> None:
-        """Complete `detach`. Without an answer, the client is expected back."""
+        """Finish handling a lost client connection that reached this pod through a mirror pod.
+
+        `answer` says whether that mirror is still running. If it is not, or if there is no answer, the mirror is taken
+        to be the cause, and the client is expected to reconnect.
+        """
         if key in self._in_doubt and answer in (None, self._in_doubt[key][1]):
             ending, _ = self._in_doubt.pop(key)
             if not (answer and answer.result()):

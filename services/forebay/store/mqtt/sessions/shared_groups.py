@@ -1,4 +1,8 @@
-"""Shared subscriptions. Each group and filter is a declared queue, which briefly outlasts its last member."""
+"""Implements MQTT shared subscriptions.
+
+Each pair of group name and topic filter has its own queue. The queue outlasts its last subscriber for a short time if
+it has messages, or if that subscriber's session has ended.
+"""
 
 import asyncio
 from collections import Counter
@@ -21,11 +25,11 @@ def queue_name(host: str, shared: Filter) -> str:
 
 
 class SharedGroups:
-    """Routes to the queues, and counts their members."""
+    """Routes messages to the queues of MQTT shared subscriptions, and counts the subscribers of each."""
 
     def __init__(self, context: Context, broker: Broker) -> None:
         self.names: set[str] = set()
-        """The queues that have members."""
+        """The names of the queues of those shared subscriptions that have members."""
         self.limits = broker.shared_limits(context)
         self._context = context
         self._broker = broker
@@ -34,10 +38,16 @@ class SharedGroups:
         self._tree: TopicTree[Counter[str]] = TopicTree()
         self._recovered: list[tuple[str, Filter]] = []
         self._grace_timers: dict[str, asyncio.TimerHandle] = {}
-        """By queue. Each counts as a member."""
+        """Timers that keep a shared subscription's queue while its clients may reconnect, by queue name.
+
+        A running timer counts as one subscriber, so the queue is not deleted.
+        """
 
     def hold(self) -> None:
-        """Keep the existing queues for the grace period, since the clean sessions among their members are gone."""
+        """After a restart, keep the queues of shared subscriptions until their clients can reconnect.
+
+        The Store forgets non-persistent sessions at a restart, so such a queue may seem to have no subscribers.
+        """
         for host, name in map(split, self._queues.by_name):
             if name.startswith(PREFIX):
                 with suppress(MqttError):
@@ -45,7 +55,10 @@ class SharedGroups:
                     self.join(*self._recovered[-1])
 
     def start(self) -> None:
-        """Begin the grace period, and limit the recovered queues."""
+        """Schedule length limits for the recovered queues of shared subscriptions, and start their timers.
+
+        Each queue is kept for the grace period in which its members can reconnect.
+        """
         self.reconfigure()
         while self._recovered:
             host, shared = self._recovered.pop()
@@ -53,7 +66,7 @@ class SharedGroups:
             self._release(host, shared)
 
     def keep(self, host: str, shared: Filter) -> None:
-        """Keep a queue for the grace period from now on, because a member may return."""
+        """Keep a shared subscription's queue for `grace_seconds` from now, in case a subscriber returns."""
         name = queue_name(host, shared)
         if timer := self._grace_timers.get(name):
             timer.cancel()
@@ -67,23 +80,26 @@ class SharedGroups:
         self._release(host, shared)
 
     def reconfigure(self) -> None:
-        """Have the limits of all queues follow new settings."""
+        """Schedule an update of the length limits of all shared subscription queues, after new settings."""
         for name in self.names:
             self.limits.watch(name)
 
     def matching(self, host: str, topic: str) -> list[str]:
-        """Return the queues that take a topic."""
+        """Return the names of the queues of the shared subscriptions whose filters match a topic."""
         groups = self._tree.filters_matching(host, topic) if self._tree.children else ()
         return [name for members in groups for name in members if name in self._queues.by_name]
 
     def join(self, host: str, shared: Filter) -> None:
-        """Add a member."""
+        """Count one more member of a shared subscription, and route matching messages to its queue."""
         self._tree.setdefault(host, shared.pattern, Counter())[queue_name(host, shared)] += 1
         self.names.add(queue_name(host, shared))
         self._routes_changed()
 
     def leave(self, host: str, shared: Filter) -> None:
-        """Remove a member. A backlog remains for the grace period, since some clients unsubscribe before a restart."""
+        """Count one member fewer of a shared subscription.
+
+        If its queue has messages, keep it for the grace period, since some clients unsubscribe before a restart.
+        """
         if self._backlog(queue_name(host, shared)):
             self.keep(host, shared)
         self._release(host, shared)
@@ -92,7 +108,10 @@ class SharedGroups:
         return self._broker.queue(name).total_messages if name in self._queues.by_name else 0
 
     def _release(self, host: str, shared: Filter) -> None:
-        """Undo `join`, and erase the queue if nothing else holds it."""
+        """Count one subscriber fewer for a shared subscription, and delete its queue if none is left.
+
+        A running grace period for reconnecting counts as a subscriber.
+        """
         members = self._tree.setdefault(host, shared.pattern, Counter())
         name = queue_name(host, shared)
         members[name] -= 1
@@ -108,7 +127,7 @@ class SharedGroups:
                     self._queues.delete(queue, "auto-delete")
 
     async def open(self, host: str, shared: Filter) -> Queue:
-        """Return the queue, creating it if necessary. Raises `ServiceError`."""
+        """Return the queue of a shared subscription, creating it if necessary. Raises `ServiceError`."""
         name = queue_name(host, shared)
         self.join(host, shared)  # If the session ends meanwhile, this removes the new queue.
         try:

@@ -1,4 +1,4 @@
-"""The subscriptions of all sessions, with their feeds, and the records of those of persistent sessions."""
+"""The subscriptions of all sessions, with their lists of pending messages and their stored records."""
 
 from collections.abc import Callable, Mapping
 
@@ -19,12 +19,18 @@ from forebay.util.plurals import Count
 
 
 class Subscriptions:
-    """Changes take effect at once, and are stored by the next flush of the table."""
+    """Manages the subscriptions of all MQTT sessions.
+
+    A change takes effect at once. It reaches the disk with the next flush of the session table.
+    """
 
     def __init__(
         self, context: Context, groups: SharedGroups, feeds: Feeds, find_user: Callable[[ClientKey], Principal]
     ) -> None:
-        """`find_user` returns the present permissions of a client, or raises `ServiceError`."""
+        """Create an empty set of subscriptions.
+
+        `find_user` returns the present permissions of a client, or raises `ServiceError`.
+        """
         self.groups = groups
         self.feeds = feeds
         self.count = 0
@@ -50,7 +56,10 @@ class Subscriptions:
                 GRANTS.delete(table, key)
 
     def targets(self, host: str, address: str) -> list[str]:
-        """Return the queues that take a message for MQTT subscribers."""
+        """Return the queues that must get a message so that it reaches its MQTT subscribers.
+
+        These are the queues of matching shared subscriptions and, for ordinary ones, the MQTT message log.
+        """
         topic = swap_separators(address)
         if not is_topic(topic):
             return []
@@ -60,7 +69,10 @@ class Subscriptions:
         return queues
 
     def add(self, session: ClientSession, name: str, subscription: TopicSubscription) -> None:
-        """Add a subscription, or change the options of one. Raises `MqttError` at a limit."""
+        """Subscribe a session to the topic filter `name`, or update the options if it is already subscribed.
+
+        Raises `MqttError` if the limit on subscriptions or memory is reached.
+        """
         if existing := session.subscriptions.get(name):
             if existing.options == subscription.options:
                 return
@@ -77,13 +89,17 @@ class Subscriptions:
             SUBSCRIPTION.put(self._context.table, (session.id, name), record)
 
     def review(self, session: ClientSession) -> None:
-        """Adapt the feeds of a session to its present permissions."""
+        """Update which topics a session's subscriptions receive, according to the client's present permissions."""
         for name, subscription in list(session.subscriptions.items()):
             if (grants := self._present_grants(session, subscription)) != subscription.grants:
                 self._open(session, name, subscription._replace(grants=grants))
 
     def _present_grants(self, session: ClientSession, subscription: TopicSubscription) -> tuple[Grant, ...]:
-        """Start and end grants. One that has ended remains for as long as the backlog can have messages of it."""
+        """Return an updated list of the permissions (grants) that apply to one subscription.
+
+        Each grant covers a part of the topic filter that the client may read. A revoked grant stays in the list, with
+        its end position, while the session may still have unsent messages from before the revocation.
+        """
         if subscription.filter.group:
             return ()
         try:
@@ -93,10 +109,10 @@ class Subscriptions:
         now = self.feeds.position
         heads = session.outbox.backlog.heads
         oldest = heads[0][0] if heads else now
-        lasting = {each.scope: each for each in subscription.grants if each.until is None}
-        ended = [each for each in subscription.grants if each.until is not None]
-        ended += (each._replace(until=now) for scope, each in lasting.items() if scope not in scopes)
-        needed = [each for each in ended if max(oldest, each.since) < (each.until or 0)]
+        lasting = {grant.scope: grant for grant in subscription.grants if grant.until is None}
+        ended = [grant for grant in subscription.grants if grant.until is not None]
+        ended += (grant._replace(until=now) for scope, grant in lasting.items() if scope not in scopes)
+        needed = [grant for grant in ended if max(oldest, grant.since) < (grant.until or 0)]
         return *needed, *(lasting.get(scope) or Grant(scope, now) for scope in scopes)
 
     def _open(self, session: ClientSession, name: str, subscription: TopicSubscription) -> None:
@@ -110,7 +126,7 @@ class Subscriptions:
             GRANTS.put(self._context.table, (session.id, name), subscription.grants)
 
     def _set(self, session: ClientSession, name: str, subscription: TopicSubscription) -> None:
-        scopes = [each.scope for each in subscription.grants if each.until is None]
+        scopes = [grant.scope for grant in subscription.grants if grant.until is None]
         kept = {}
         if existing := session.subscriptions.get(name):
             self._context.charge(session.key, -_size(name, existing))
@@ -123,7 +139,7 @@ class Subscriptions:
             self.count += 1
             if subscription.filter.group:
                 self.groups.join(session.key.host, subscription.filter)
-        readers = (kept.get(each) or self.feeds.join(session, name, each, subscription.options) for each in scopes)
+        readers = (kept.get(part) or self.feeds.join(session, name, part, subscription.options) for part in scopes)
         session.subscriptions[name] = subscription._replace(readers=tuple(readers))
         self._context.charge(session.key, _size(name, subscription))
 
@@ -152,5 +168,8 @@ def _size(name: str, subscription: TopicSubscription) -> int:
 
 
 def _unshared_size(name: str) -> int:
-    """Return the most that routing to a filter can take. `Feeds` charges what it really takes, except for a group."""
+    """Return an upper bound on the bytes of memory needed to route messages to the topic filter `name`.
+
+    A shared subscription is charged this estimate. For other subscriptions, `Feeds` charges the actual amount.
+    """
     return FILTER_BYTES + LEVEL_BYTES * (name.count("/") + 1)

@@ -17,9 +17,12 @@ from forebay.store.mqtt.wire.messages import ClientKey, sender_of
 
 DEFAULT_GRACE_SECONDS = MqttSettings().reconnect_grace_period.total_seconds()
 WILL_BYTES = 1500
-"""Estimated memory, without the message."""
+"""Estimated bytes of memory for a will, without its message."""
 ALWAYS_ALLOWED_BYTES = 512
-"""A will up to this size is charged but never refused, so that a device can resume its session in a full Store."""
+"""A will message of up to this many bytes is accepted even if the memory quota is used up.
+
+Otherwise, a device with a will could not reconnect to its session while the Store is full.
+"""
 
 
 @dataclass(slots=True)
@@ -31,7 +34,11 @@ class _Will:
 
 
 class Wills:
-    """`check` raises `ServiceError` or `MqttError` if a will may not be published any more."""
+    """Stores the will messages of all MQTT clients, and publishes them when they are due.
+
+    The callback `check` is given a will before it is published. It raises `ServiceError` or `MqttError` if publishing
+    it is no longer allowed.
+    """
 
     def __init__(
         self,
@@ -40,7 +47,11 @@ class Wills:
         check: Callable[[pb.Message], None],
         changed_since: Callable[[pb.Message, int], bool],
     ) -> None:
-        """`changed_since` returns whether the topic of a message has a retained one from a position on."""
+        """Create an empty registry of will messages.
+
+        `changed_since(will, position)` must return whether the will's topic has a retained message that was stored at
+        or after that position in the message log.
+        """
         self._changed_since = changed_since
         self._context = context
         self._publisher = publisher
@@ -49,16 +60,20 @@ class Wills:
         self._wills: dict[ClientKey, _Will] = {}
 
     def last_position(self) -> int:
-        """Return the highest position of the log that a stored will refers to."""
+        """Return the highest message log position recorded for the will of an interrupted connection, or 0."""
         return max((position for _, position in WILL_INTERRUPTED.items(self._table)), default=0)
 
     def resume(self, position: int) -> None:
-        """Restore the stored wills. Clients that were connected, or could still have returned, get the grace period."""
+        """Restore the stored will messages at startup.
+
+        A will whose publication had already begun is published at once. The clients of the other wills get a grace
+        period to reconnect.
+        """
         context = self._context
         for key, stored in WILL.items(self._table):
             client, will = sender_of(stored.message), _Will(key, stored.delay, stored.due_ms)
             context.charge(client, _size(stored))
-            self._publish(client)  # That of an earlier connection, which was being published.
+            self._publish(client)  # Publishes the will of an earlier connection, whose publication was interrupted.
             self._wills[client] = will
             if will.due_ms and not will.delay:
                 self._publish(client)
@@ -70,7 +85,11 @@ class Wills:
                     kind.delete(self._table, key)
 
     def connection_interrupted(self, client: ClientKey, position: int) -> None:
-        """Publish a will after the grace period, unless it would replace a retained message from this position on."""
+        """Schedule a client's will message, but first give the client a grace period to reconnect.
+
+        A will with the retain flag must not overwrite newer data. So it is skipped if its topic has received a retained
+        message at the message log position `position` or later.
+        """
         context = self._context
         if will := self._wills.get(client):
             if not WILL_INTERRUPTED.has(self._table, will.key) and WILL.read(self._table, will.key).message.mqtt.retain:
@@ -82,7 +101,10 @@ class Wills:
             will.timer = asyncio.get_running_loop().call_later(max(left, context.grace_seconds), self._publish, client)
 
     def replace(self, client: ClientKey, message: pb.Message | None, delay: int, keep_alive: int) -> None:
-        """Set the will of a new connection, and cancel a delayed one. Raises `MqttError` at the memory limit."""
+        """Store the will message of a client's new connection, and cancel its earlier will, if any.
+
+        Raises `MqttError` at the memory limit.
+        """
         value = StoredWill(delay, 0, message.SerializeToString()) if message else None
         previous = WILL.read(self._table, self._wills[client].key) if client in self._wills else None
         is_large = value and len(value.content) > ALWAYS_ALLOWED_BYTES
@@ -98,12 +120,12 @@ class Wills:
                 WILL_KEEP_ALIVE.put(self._table, key, keep_alive)
 
     def cancel(self, client: ClientKey) -> None:
-        """Discard a will."""
+        """Discard a client's will message without publishing it."""
         if will := self._take(client):
             self._delete(client, will)
 
     def connection_ended(self, client: ClientKey) -> None:
-        """Publish a will after its delay."""
+        """Publish a client's will message now that its connection has ended, after the will delay, if any."""
         will = self._wills.get(client)
         if will and not will.delay:
             self._publish(client)
@@ -112,7 +134,7 @@ class Wills:
             will.timer = asyncio.get_running_loop().call_later(will.delay, self._publish, client)
 
     def session_ended(self, client: ClientKey) -> None:
-        """Publish a delayed will now."""
+        """If a client's will message is waiting for its delay, publish it now, because the session has ended."""
         if client in self._wills and self._wills[client].due_ms:
             self._publish(client)
 

@@ -1,4 +1,4 @@
-"""Reason codes, and the error that carries one."""
+"""MQTT reason codes, and the `MqttError` exception that carries such a code."""
 
 from enum import IntEnum
 
@@ -41,7 +41,10 @@ _CODES: dict[type[errors.ServiceError], Reason] = {
 
 
 class MqttError(Exception):
-    """Refuses a packet or ends a connection. `reason` labels it in metrics and events."""
+    """An error that rejects an MQTT packet or closes the connection, with an MQTT reason code.
+
+    `reason` is the name of its cause in metrics and events.
+    """
 
     def __init__(self, code: Reason, problem: str, reason: str = "") -> None:
         super().__init__(problem)
@@ -50,7 +53,7 @@ class MqttError(Exception):
 
     @classmethod
     def of(cls, error: "errors.ServiceError | MqttError") -> "MqttError":
-        """Translate an error of the broker."""
+        """Convert a broker error to an `MqttError` with the corresponding MQTT reason code."""
         if isinstance(error, MqttError):
             return error
         return cls(_CODES.get(type(error), Reason.UNSPECIFIED_ERROR), error.message, error.reason)

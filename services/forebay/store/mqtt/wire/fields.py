@@ -11,7 +11,10 @@ from forebay.store.mqtt.wire.errors import MqttError, Reason, malformed, violati
 MAX_STRING_BYTES = MAX_PROPERTIES_BYTES = 65_535
 _NONCHARACTERS = "".join(chr(plane << 16 | low) for plane in range(17) for low in (0xFFFE, 0xFFFF))
 _FORBIDDEN = re.compile(f"[\0-\x1f\x7f-\x9f\ufdd0-\ufdef{_NONCHARACTERS}]")
-"""Characters on which a client may close its connection, at each redelivery."""
+"""Matches the control characters and noncharacters that an MQTT string should not contain.
+
+A client may close its connection when it receives one, and would do so again at every redelivery.
+"""
 
 
 class Property(IntEnum):
@@ -49,16 +52,22 @@ _BINARY = (P.CORRELATION_DATA, P.AUTHENTICATION_DATA)
 _POSITIVE = (P.SUBSCRIPTION_ID, P.RECEIVE_MAXIMUM, P.MAXIMUM_PACKET_SIZE)
 
 Properties = dict[Property, Any]
-"""The value of `USER` is a list of pairs."""
+"""MQTT 5 properties by identifier. The value of `USER` is a list of pairs."""
 
 
 def is_valid_text(text: str) -> bool:
-    """Return whether every client accepts a string."""
+    """Return whether a string is safe to send to any MQTT client.
+
+    It must not be too long, and must have no control characters or Unicode noncharacters.
+    """
     return (text.isprintable() or not _FORBIDDEN.search(text)) and len(text.encode()) <= MAX_STRING_BYTES
 
 
 def read_varint(data: bytes, at: int) -> tuple[int, int]:
-    """Return a variable byte integer and the offset after it, which is beyond the data if that is incomplete."""
+    """Decode the variable byte integer at offset `at`, and return its value and the offset after it.
+
+    If `data` ends before the integer does, the returned offset is greater than `len(data)`.
+    """
     value = 0
     for index, byte in enumerate(data[at : at + 4]):
         value |= (byte & 0x7F) << 7 * index
@@ -84,14 +93,14 @@ class Reader:
         return len(self.data) - self.at
 
     def take(self, size: int) -> bytes:
-        """Read a number of bytes."""
+        """Read the next `size` bytes of the packet."""
         start, self.at = self.at, self.at + size
         if self.at > len(self.data):
             raise malformed("a field extends beyond the end of its packet")
         return self.data[start : self.at]
 
     def integer(self, size: int) -> int:
-        """Read an integer of a fixed size."""
+        """Read an unsigned big-endian integer of `size` bytes."""
         return int.from_bytes(self.take(size))
 
     def packet_id(self) -> int:
@@ -107,11 +116,11 @@ class Reader:
         return value
 
     def binary(self) -> bytes:
-        """Read bytes that follow their length."""
+        """Read an MQTT binary field: a two-byte length, followed by that many bytes."""
         return self.take(self.integer(2))
 
     def text(self) -> str:
-        """Read a string. The error omits it, since it may be a credential."""
+        """Read a UTF-8 string. If it is invalid, the error does not quote it, because it may be a credential."""
         try:
             if is_valid_text(text := self.binary().decode()):
                 return text

@@ -23,7 +23,10 @@ from forebay.util.qualified_names import DEFAULT_HOST, qualify, split
 
 
 class ClientKey(NamedTuple):
-    """Identifies a session. Each user and device has its own client IDs, so none can take or block another's."""
+    """Identifies an MQTT session by virtual host, user, device and client ID.
+
+    A client therefore cannot take over or block another login's session by using the same client ID.
+    """
 
     host: str
     user: str
@@ -32,17 +35,17 @@ class ClientKey(NamedTuple):
 
     @property
     def exchange(self) -> str:
-        """The exchange of its topics."""
+        """The qualified name of the topic exchange in the client's virtual host."""
         return qualify(self.host, TOPIC_EXCHANGE)
 
     @property
     def owner(self) -> Owner:
-        """The login that is charged for its memory."""
+        """The virtual host, user and device whose quota the session's memory counts against."""
         return Owner(self.host, self.user, self.device)
 
 
 def stored_message(publish: Publish, sender: ClientKey) -> pb.Message:
-    """Return a message without its body. Raises `MqttError` for an invalid topic."""
+    """Convert a PUBLISH packet to a stored message without its body. Raises `MqttError` for an invalid topic."""
     check_topic(publish.topic)
     message, properties = pb.Message(address=swap_separators(publish.topic)), publish.properties
     origin = message.mqtt
@@ -64,13 +67,16 @@ def stored_message(publish: Publish, sender: ClientKey) -> pb.Message:
 
 
 def sender_of(message: pb.Message) -> ClientKey:
-    """Return the session that published a message. For other protocols, only the virtual host is set."""
+    """Return the key of the MQTT session that published a message.
+
+    If the message was published with another protocol, only the key's virtual host is set.
+    """
     origin = pb.MqttOrigin() if message.mqtt.forwarded else message.mqtt
     return ClientKey(split(message.exchange)[0], origin.user, origin.device, origin.client_id)
 
 
 class Publication:
-    """A stored message, prepared once for all of its subscribers."""
+    """A stored message that is decoded once, and then shared for sending to all of its MQTT subscribers."""
 
     __slots__ = (
         "_properties",
@@ -97,13 +103,16 @@ class Publication:
         self.sent = False
         topic = swap_separators(self.address)
         self.topic = topic if is_topic(topic) else ""
-        """Empty if the address is not a valid topic."""
+        """The MQTT topic, or empty if the message's address is not a valid topic."""
         host = split(exchange)[0] if (exchange := message.exchange) else DEFAULT_HOST
         if has_origin and not origin.forwarded:
             self.qos = min(origin.qos, 2)
             self.retain = origin.retain
             self.recipients = origin.recipients if origin.loaded else None
-            """The only sessions that get it, if it was loaded from another broker."""
+            """The sessions to deliver the message to, if it was imported from another broker.
+
+            It is None for an ordinary message, which goes to all matching subscribers.
+            """
             sender = host, origin.user, origin.device, origin.client_id
         else:
             self.qos = 2
@@ -131,7 +140,10 @@ class Publication:
 
 
 def _mapped_properties(message: pb.Message) -> Properties:
-    """Return the properties of another protocol's message, without the values that MQTT cannot carry."""
+    """Build the MQTT properties of a message that was published with another protocol.
+
+    Values that are not valid in MQTT are left out.
+    """
     headers = sorted(pair for pair in message.headers.items() if pair[0] != COPIES_HEADER)
     found: Properties = {P.USER: [pair for pair in headers if all(map(is_valid_text, pair))]}
     if message.content_type and is_valid_text(message.content_type):

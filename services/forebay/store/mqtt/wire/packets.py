@@ -15,15 +15,15 @@ SUBSCRIBE, SUBACK, UNSUBSCRIBE, UNSUBACK, PINGREQ, PINGRESP, DISCONNECT = 0x82, 
 DUP, QOS_BITS, RETAIN = 8, 6, 1
 
 VERSIONS = {3: "3.1", 4: "3.1.1", 5: "5"}
-"""By protocol level."""
+"""The names of the MQTT versions, by protocol level."""
 BRIDGE = 0x80
 """The bit with which Mosquitto marks the protocol level of a bridge."""
 MAX_PACKET_BYTES = 1 << 28
 MAX_CONTROL_BYTES = 256 << 10
-"""Size of a packet other than PUBLISH."""
+"""Maximum size in bytes of a packet other than PUBLISH."""
 MAX_CLIENT_ID_BYTES = 255
 FORWARDED = (P.PAYLOAD_FORMAT, P.CONTENT_TYPE, P.RESPONSE_TOPIC, P.CORRELATION_DATA, P.USER)
-"""The properties of a message that subscribers receive unchanged."""
+"""The MQTT 5 properties that are passed unchanged from a message's publisher to its subscribers."""
 _CONNECT_PROPERTIES = (
     *(P.SESSION_EXPIRY, P.RECEIVE_MAXIMUM, P.MAXIMUM_PACKET_SIZE, P.TOPIC_ALIAS_MAXIMUM),
     *(P.REQUEST_RESPONSE_INFORMATION, P.REQUEST_PROBLEM_INFORMATION, P.AUTHENTICATION_METHOD, P.AUTHENTICATION_DATA),
@@ -37,12 +37,15 @@ _RETURN_CODES = {
     Reason.BAD_CREDENTIALS: 4,
     Reason.NOT_AUTHORIZED: 5,
 }
-"""The CONNACK codes of version 3. Other errors just close the connection."""
+"""Maps MQTT 5 reason codes to the CONNACK return codes of MQTT 3.
+
+For an error that is not listed, the connection is closed without a CONNACK.
+"""
 _ACK = Struct(">BBH")
 
 
 class Publish(NamedTuple):
-    """A PUBLISH packet or a will, without its payload."""
+    """The topic, QoS, retain flag and properties of a PUBLISH packet or a will message."""
 
     topic: str
     qos: int
@@ -69,21 +72,24 @@ class Options(NamedTuple):
     no_local: bool = False
     retain_as_published: bool = False
     retain_handling: int = 0
-    """Send retained messages: 0 always, 1 if the subscription is new, 2 never."""
+    """MQTT's Retain Handling option, which says when subscribing sends the retained messages.
+
+    0 means at every SUBSCRIBE, 1 only if the subscription is new, and 2 never.
+    """
     identifier: int = 0
 
 
 shared_options = lru_cache(maxsize=256)(Options)
-"""Like `Options`, but most subscriptions get the same object."""
+"""Cached constructor of `Options`, so that most subscriptions share one object."""
 
 
 @dataclass(slots=True)
 class Codec:
-    """Speaks the version of one client, once it has decoded its CONNECT. Decoding raises `MqttError`."""
+    """Decodes and encodes packets in the MQTT version of one client's CONNECT. Decoding raises `MqttError`."""
 
     version: int = 4
     max_packet_bytes: int = MAX_PACKET_BYTES
-    """The client's limit."""
+    """The size of the largest packet that the client accepts."""
     wants_problems: bool = True
     is_bridge: bool = False
 
@@ -124,7 +130,10 @@ class Codec:
         return Connect(client_id, clean, keep_alive, properties, will, username, password)
 
     def publish(self, head: int, body: bytes) -> tuple[Publish, slice, int]:
-        """Decode PUBLISH. Also returns the place of the packet identifier, and the offset of the payload."""
+        """Decode a PUBLISH packet's topic, flags and properties.
+
+        Also return the slice of `body` that holds the packet identifier, and the offset at which the payload starts.
+        """
         qos, reader = (head & QOS_BITS) >> 1, Reader(body)
         if qos == 3 or (head & DUP and not qos):
             raise malformed(f"the publish flags {head & 15:#x} are invalid")
@@ -180,11 +189,14 @@ class Codec:
 
     # Replies
     def connack(self, present: bool, properties: Properties) -> bytes:
-        """Encode the acceptance of a connection."""
+        """Encode a CONNACK packet that accepts the connection. `present` is the Session Present flag."""
         return self._packet(CONNACK, bytes((present and self.version > 3, 0)), properties)
 
     def refusal(self, error: MqttError) -> bytes:
-        """Encode the refusal of a connection, if the version has one for this error."""
+        """Encode the CONNACK packet that refuses a connection with `error`.
+
+        Return empty bytes if the client's MQTT version has no return code for this error.
+        """
         code = error.code
         if code in (
             Reason.UNSPECIFIED_ERROR,
@@ -197,7 +209,10 @@ class Codec:
         return b"" if number is None else self._explained(CONNACK, bytes((0, number)), str(error))
 
     def farewell(self, error: MqttError) -> bytes:
-        """Encode the server's DISCONNECT, which only version 5 has."""
+        """Encode the DISCONNECT packet that tells the client about `error`.
+
+        The result is empty before MQTT 5, because earlier servers cannot send this packet.
+        """
         return self._explained(DISCONNECT, error.code.to_bytes(), str(error)) if self.version == 5 else b""
 
     def ack(self, head: int, packet_id: int, code: int = 0, problem: str = "") -> bytes:

@@ -10,12 +10,12 @@ from forebay.util.topics import swap_separators as swap_separators
 T = TypeVar("T")
 
 MAX_BYTES, MAX_LEVELS = 255, 32
-"""Limits of a topic or filter. The first is that of an AMQP routing key."""
+"""Maximum bytes and levels of a topic or filter. The size limit is that of an AMQP routing key."""
 SHARE = "$share/"
 _LIMITS = f"1 to {MAX_BYTES} bytes in at most {MAX_LEVELS} levels"
 
 _NO_CHILDREN: dict[str, Any] = {}
-"""Shared by the leaves of all trees, to save memory. It stays empty."""
+"""An empty dictionary that the leaves of all topic trees share, to save memory."""
 
 
 def _within_limits(text: str) -> bool:
@@ -28,44 +28,47 @@ def is_topic(text: str) -> bool:
 
 
 def is_bridge_state(topic: str) -> bool:
-    """Return whether this is a topic on which a Mosquitto bridge reports its connection."""
+    """Return whether this is a topic on which a Mosquitto bridge publishes its connection state."""
     return topic.startswith(BRIDGE_STATES) and topic.endswith("/state")
 
 
 def check_topic(text: str) -> None:
-    """Raise `MqttError` unless `is_topic`."""
+    """Raise `MqttError` unless `text` is a valid topic for publishing a message."""
     if not is_topic(text):
         raise MqttError(Reason.INVALID_TOPIC, f"the topic {text!r:.80} is invalid: use {_LIMITS}, without + and #")
 
 
 class Filter(NamedTuple):
-    """A topic filter."""
+    """A parsed MQTT topic filter, with the group name if it is a shared subscription."""
 
     pattern: str
     group: str = ""
-    """The name of a shared subscription."""
+    """The group name of a shared subscription; empty for an ordinary one."""
 
     @classmethod
     def parse(cls, text: str) -> "Filter":
-        """Raises `MqttError`."""
+        """Parse and validate a filter, which may begin with `$share/GROUP/`. Raises `MqttError`."""
         group, pattern, valid = "", text, _within_limits(text)
         if text.startswith(SHARE):
             group, _, pattern = text.removeprefix(SHARE).partition("/")
             valid = valid and is_topic(group) and bool(pattern)
         levels = pattern.split("/")
-        if not valid or "#" in levels[:-1] or any(len(each) > 1 and ("+" in each or "#" in each) for each in levels):
+        if not valid or "#" in levels[:-1] or any(len(part) > 1 and ("+" in part or "#" in part) for part in levels):
             expected = f"{_LIMITS}, with + and a final # as whole levels, optionally after $share/GROUP/"
             raise MqttError(Reason.INVALID_FILTER, f"the filter {text!r:.80} is invalid: use {expected}")
         return cls(pattern, group)
 
     @property
     def binding_key(self) -> str:
-        """The filter in the form to which topic permissions apply."""
+        """The topic filter as an AMQP binding key, the form that topic permissions are checked against."""
         return swap_separators(self.pattern).replace("+", "*")
 
 
 class TopicTree(Generic[T]):
-    """Values by virtual host and filter."""
+    """Maps MQTT topic filters to values, for each virtual host.
+
+    The filters are stored as a tree, so that those matching a topic can be found quickly.
+    """
 
     __slots__ = ("children", "value")
 
@@ -74,7 +77,7 @@ class TopicTree(Generic[T]):
         self.value: T | None = None
 
     def setdefault(self, host: str, name: str, value: T) -> T:
-        """Like that of a dictionary."""
+        """Return the value for a filter, first setting it to `value` if there is none."""
         node = self
         for level in (host, *name.split("/")):
             if node.children is _NO_CHILDREN:
@@ -85,7 +88,7 @@ class TopicTree(Generic[T]):
         return node.value
 
     def missing_levels(self, host: str, name: str) -> int:
-        """Return the number of nodes that `setdefault` would add."""
+        """Return how many nodes the tree would gain if the topic filter `name` were added to it."""
         levels = [host, *name.split("/")]
         node = self
         for depth, level in enumerate(levels):
@@ -95,7 +98,7 @@ class TopicTree(Generic[T]):
         return 0
 
     def remove(self, host: str, name: str) -> None:
-        """Remove an existing value."""
+        """Remove the topic filter `name` and its stored value from the tree. The filter must be present."""
         levels, path = [host, *name.split("/")], [self]
         for level in levels:
             path.append(path[-1].children[level])
@@ -105,7 +108,7 @@ class TopicTree(Generic[T]):
             del path[-1].children[levels.pop()]
 
     def filters_matching(self, host: str, topic: str) -> list[T]:
-        """Return the values of the filters that match a topic."""
+        """Find the topic filters in the tree that match `topic`, and return the value stored under each."""
         nodes = [root] if (root := self.children.get(host)) else []
         found: list[T] = []
         wildcards = not topic.startswith("$")

@@ -1,4 +1,7 @@
-"""Keeps a store within its memory limit: by the estimates of its queues, and then by the real size of the process."""
+"""Keeps a Store within its memory limit.
+
+It acts on the queues' estimates of their own memory use, and also on the measured size of the process.
+"""
 
 import asyncio
 from collections.abc import Callable
@@ -13,32 +16,55 @@ from forebay.store.budgets.memory_shares import MemoryShares
 from forebay.store.queueing.accounting.memory_usage import MemoryMonitor
 
 ALARM_SECONDS = 1.0
-"""Time for which the pressure must last before it raises the alarm, or be absent before it clears it."""
+"""Seconds for which memory pressure must last before the memory alarm is raised.
+
+The alarm clears after the same time without pressure.
+"""
 SHRINK_SECONDS = 0.25
-"""Minimum interval between attempts to page out all queues, unless they have grown."""
+"""Minimum seconds between attempts to page out the queues' messages under memory pressure.
+
+An attempt may come earlier if the queues' memory use has grown.
+"""
 PRESSURE_LAPSE = 4
-"""Under pressure an unread response counts longer, so that its connection is closed before the next one is sent."""
+"""Factor by which memory reservations for deliveries take longer to expire under memory pressure.
+
+A response that its client does not read keeps its reservation until it expires. The longer time lets the Store close
+that client's connection before it sends the next response.
+"""
 
 
 class MemoryControl:
-    """The memory budgets of one store. `check_due` is called when enough has grown to make a check necessary."""
+    """Manages a Store's memory limits for queued messages, incoming requests and deliveries.
+
+    It calls `check_due` when the queues have grown enough that their memory should be measured again.
+    """
 
     def __init__(
         self, shares: MemoryShares, process: ProcessMemory, clock: Clock, check_due: Callable[[], None]
     ) -> None:
         self.queues = MemoryMonitor()
         self.check_listeners: list[Callable[[], None]] = []
-        """Called at each check, so that a burst cannot outrun the limits of its virtual host."""
+        """Callbacks that run at each memory check.
+
+        A check runs each time that the queues have grown by a certain amount. A callback can therefore enforce a
+        virtual host's limits in time even during a burst of messages.
+        """
         self.intake = Intake(shares.intake, shares.largest_message, process.can_receive, process.spare)
         self.deliveries = TransferBudget(shares.deliveries)
         self.shares = shares
         self.present = shares
-        """What the budget left of the `shares` at the last check."""
+        """The memory limits currently in effect for each purpose, such as caching and incoming messages.
+
+        They are the configured limits (`shares`), reduced to fit the memory that was free at the last check.
+        """
         self.unused: Callable[[], float] = lambda: inf
-        """Returns the free bytes of the `MemoryBudget`."""
+        """Function that returns the free bytes of the `MemoryBudget`, which covers queues and connections.
+
+        Other limits, such as that of the message cache, shrink as this number falls.
+        """
         self.process = process
         self.problem = ""
-        """Describes lasting pressure, for the alarm; empty if there is none."""
+        """The alarm text while memory pressure lasts; empty if there is none."""
         self._check_due = check_due
         self._stopped = False
         self._clock = clock
@@ -47,7 +73,7 @@ class MemoryControl:
         self._shrink_at = 0.0
 
     def grew(self, size: int) -> None:
-        """Note bytes that were added to a queue, loaded or delivered."""
+        """Record that the queues use `size` more bytes, and schedule a memory check after enough growth."""
         before, self._grown = self._grown, self._grown + size
         if before < self.present.check_after <= self._grown:
             asyncio.get_running_loop().call_soon(self._check_if_due)
@@ -57,11 +83,11 @@ class MemoryControl:
             self._check_due()
 
     def stop(self) -> None:
-        """Ask for no more checks, because the queues are closing."""
+        """Stop requesting memory checks, because the queues are closing."""
         self._stopped = True
 
     def check(self) -> int:
-        """Enforce the shares, and return the bytes that messages use."""
+        """Enforce the memory limits, such as for caches and deliveries, and return the bytes used by messages."""
         self._grown = 0
         self._shrink_at = 0.0  # A few large loads within one interval would fill the remaining memory.
         self.check_process()
@@ -72,7 +98,10 @@ class MemoryControl:
         return used - max(0, self.queues.uncommitted - self.intake.pinned)
 
     def check_process(self) -> None:
-        """React to the size of the process. Under pressure, nothing comes in and deliveries go out one at a time."""
+        """Adjust the memory limits to the real size of the process, and update `problem`.
+
+        Under memory pressure, publish requests are not read, and deliveries are sent one batch at a time.
+        """
         unused = self.unused()
         used = min(1, max(0, 1 - unused / self.shares.budget))
         self.process.high = HIGH + (HIGH_WHEN_FULL - HIGH) * used

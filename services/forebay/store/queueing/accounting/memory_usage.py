@@ -1,4 +1,7 @@
-"""Measures the memory of a store's queues, and keeps each kind of use within its share."""
+"""Measures the memory of a Store's queues, and enforces a separate limit for each purpose.
+
+The purposes are cached messages, unacknowledged or delayed messages, and deduplication state.
+"""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -15,28 +18,50 @@ from forebay.store.queueing.live_queue import LiveQueue
 from forebay.store.queueing.queue_core import MESSAGE_OVERHEAD, RUN_OVERHEAD
 
 HELD_RUN_OVERHEAD = 900
-"""Estimated bytes per run of held messages, including its entry with a consumer or in the redelivery schedule."""
+"""Estimated bytes of memory for tracking one batch of unacknowledged or delayed messages.
+
+It includes the batch's entry in its consumer's list of deliveries, or in the redelivery schedule.
+"""
 ROTATION = 64
-"""Unchanged queues that a check visits in turn, so that their rates decay and their targets follow."""
+"""Number of idle queues that each memory check measures, least recently measured first.
+
+This lets the message rates of an idle queue decay, which lowers the number of messages that it keeps in memory.
+"""
 MANY_QUEUES = 16
-"""From this many queues on, the index buffers and metadata that paging leaves in each add up."""
+"""Minimum number of queues at which it pays to free each queue's buffers and cached metadata.
+
+Paging out messages leaves a little of both in each queue, which adds up only if there are many queues.
+"""
 MAX_SHRUNK = 1000
-"""Queues shrunk at a time. Their checkpoints share the disk with commits."""
+"""Maximum number of queues whose messages are paged out completely in one step.
+
+It is limited because the resulting index checkpoints compete with commits for the disk.
+"""
 OVERSHOOT, AFTER_TRIMMING = 1.25, 0.75
-"""Fractions of a share at which trimming does not wait for the next tick, and down to which it goes."""
+"""Two factors of a memory limit that control how memory is freed.
+
+If the message cache exceeds `OVERSHOOT` times its limit, queues are paged out at once. Freeing memory aims at
+`AFTER_TRIMMING` times the limit.
+"""
 MIN_PUBLISHER_BYTES = 4096
-"""Deduplication state that every queue may keep."""
+"""Bytes of deduplication state that every queue may keep."""
 
 
 class QueueMemory(NamedTuple):
-    """Estimated bytes in use."""
+    """The estimated memory of one queue in bytes, by kind of use."""
 
     cache: int = 0
-    """Contents, the metadata of ready messages, and the bounds of former consumers."""
+    """Bytes of memory for cached message contents and the metadata of ready messages.
+
+    In a queue with an ordering key, it includes the remembered delivery limits of consumers that have left.
+    """
     held: int = 0
     publishers: int = 0
     uncommitted: int = 0
-    """The part of `cache` that cannot be paged out before its commit."""
+    """Bytes of memory for published messages that are not committed yet, and so cannot be paged out.
+
+    They are included in `cache`.
+    """
 
     @classmethod
     def of(cls, queue: LiveQueue) -> "QueueMemory":
@@ -73,7 +98,10 @@ def target_duration(used: int, allowed: int, durations: Sequence[float]) -> floa
 
 
 def fair_cap(sizes: Sequence[int], total: float) -> int:
-    """Return the highest cap at which the capped sizes add up to at most `total`."""
+    """Return the highest per-item limit that keeps the sum of `sizes` within `total`.
+
+    Each size above the limit counts as the limit.
+    """
     for at, size in enumerate(sorted(sizes)):
         if size * (len(sizes) - at) > total:
             return int(total / (len(sizes) - at))
@@ -82,28 +110,37 @@ def fair_cap(sizes: Sequence[int], total: float) -> int:
 
 
 class MemoryMonitor:
-    """Tracks the memory of a store's queues and sets their targets, at a cost that idle queues do not raise."""
+    """Tracks the memory use of a Store's queues, and tells each how many messages to keep in memory.
+
+    A check measures the changed queues and a fixed number of others, so idle queues do not make it slower.
+    """
 
     def __init__(self) -> None:
         self._used: dict[LiveQueue, QueueMemory] = {}
-        """Each running queue, least recently measured first."""
+        """The last measurement of each running queue, least recently measured first."""
         self._cache = 0
         self.held = 0
-        """Bytes of held messages at the last measurement."""
+        """Bytes of memory for tracking unacknowledged and delayed messages and waiting dead letters.
+
+        It is the total of all queues at the last measurement.
+        """
         self.publishers = 0
         """Bytes of deduplication state at the last measurement."""
         self.uncommitted = 0
-        """Bytes that await their commit, counted once for each queue."""
+        """Bytes of published messages that await their commit. A message counts once for each of its queues."""
         self.forgotten = 0
-        """Number of times that a queue has forgotten a publisher."""
+        """Number of times that a queue has dropped a publisher's deduplication state to save memory."""
         self._stored = StoredBytes()
         self._counted: dict[LiveQueue, None] = {}
-        """Queues that await the next check like `_changed`, but that `stored_bytes` has seen."""
+        """Queues that have changed and must be measured by the next memory check.
+
+        They were moved here from `_changed` when `stored_bytes` counted their new size.
+        """
         self._changed: dict[LiveQueue, None] = {}
         self._limited: set[LiveQueue] = set()
 
     def changed(self, queue: LiveQueue) -> None:
-        """Include a queue in the next check."""
+        """Note that a queue's memory use may have changed, so that the next check measures it."""
         self._changed[queue] = None
 
     def stored_bytes(self) -> Counter[str]:
@@ -123,7 +160,10 @@ class MemoryMonitor:
         return self.held + self.publishers
 
     def check(self, shares: MemoryShares) -> int:
-        """Measure the queues that have changed and some others, and enforce the shares. Returns the bytes in use."""
+        """Measure the changed queues and some idle ones, and keep each kind of memory use within `shares`.
+
+        Returns the bytes that messages use.
+        """
         self.stored_bytes()
         queues = self._due()
         self._counted = {}
@@ -138,9 +178,10 @@ class MemoryMonitor:
         return self._cache + self.held
 
     def reclaim(self, shares: MemoryShares) -> None:
-        """Page out idle queues too, and shrink the largest ones, if the cache exceeds its share.
+        """Page out messages from all queues, including idle ones, if their caches exceed `shares.cache`.
 
-        With few queues that waits until the memory alarm is near, which their metadata alone could keep raised.
+        The largest queues also drop their cached metadata. If there are fewer than `MANY_QUEUES` queues, this is done
+        only when the memory alarm is near. It is needed then, because the metadata alone could keep the alarm raised.
         """
         near_alarm = self._cache + self.held > shares.messages * (1 - HYSTERESIS)
         if self._cache > shares.cache and (len(self._used) >= MANY_QUEUES or near_alarm):
@@ -148,7 +189,10 @@ class MemoryMonitor:
             self.shrink(shares.cache)
 
     def shrink(self, allowed: float) -> None:
-        """Page out the largest queues entirely, until the cache will be within this many bytes."""
+        """Page out all messages of the queues with the largest caches, until the caches fit in `allowed` bytes.
+
+        One call pages out at most `MAX_SHRUNK` queues, even if that is not enough.
+        """
         excess, shrunk = self._cache - allowed, []
         for queue in nlargest(MAX_SHRUNK, self._used, key=self._used.__getitem__):
             if excess <= 0 or not self._used[queue].cache:
@@ -166,7 +210,10 @@ class MemoryMonitor:
         self._measure(largest)
 
     def _limit_deliveries(self, allowed: int) -> None:
-        """Limit the queues that hold more than their part, for as long as all together hold too much."""
+        """Limit deliveries from queues that exceed a fair share of the memory for unacknowledged messages.
+
+        Delayed and dead-lettered messages count too.
+        """
         cap = fair_cap([used.held for used in self._used.values()], allowed * (1 - HYSTERESIS))
         limited = {queue for queue, used in self._used.items() if used.held > cap}
         for queue in limited ^ self._limited:
@@ -177,7 +224,7 @@ class MemoryMonitor:
         return list(dict.fromkeys(chain(self._counted, self._changed, islice(self._used, ROTATION))))
 
     def _measure(self, queues: Sequence[LiveQueue]) -> list[LiveQueue]:
-        """Update the totals, and return the queues that are still running."""
+        """Measure these queues' memory, update the Store's totals, and return the queues that are still running."""
         for queue in queues:
             before = self._used.pop(queue, None) or QueueMemory()
             now = QueueMemory() if queue.ended else self._used.setdefault(queue, QueueMemory.of(queue))

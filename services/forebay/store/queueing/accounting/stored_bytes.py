@@ -1,4 +1,7 @@
-"""Adds up the size of the messages in each virtual host's queues, at a cost that idle queues do not raise."""
+"""Adds up the size of the messages in each virtual host's queues.
+
+Only the queues that have changed are measured again, so idle queues cost nothing.
+"""
 
 from collections import Counter
 from collections.abc import Iterable
@@ -8,14 +11,20 @@ from forebay.util.qualified_names import split
 
 
 class StoredBytes:
-    """The Store's own queues are left out, except those with the dead letters of one virtual host."""
+    """The total size of each virtual host's messages.
+
+    Internal queues count only if they hold dead letters that no target accepted.
+    """
 
     def __init__(self) -> None:
         self._by_host: Counter[str] = Counter()
         self._by_queue: dict[LiveQueue, tuple[str, int]] = {}
 
     def measure(self, changed: Iterable[LiveQueue]) -> Counter[str]:
-        """Return the bytes by virtual host, given the queues that have changed since the last call."""
+        """Return the total size in bytes of each virtual host's messages.
+
+        `changed` has the queues that have changed since the last call. Only those are measured again.
+        """
         for queue in changed:
             if before := self._by_queue.pop(queue, None):
                 self._by_host[before[0]] -= before[1]

@@ -1,4 +1,8 @@
-"""Serves a reader that addresses a queue by position: its exclusive claim, position ranges, reads and commits."""
+"""Lets a reader such as Spark read a queue by message position, instead of consuming deliveries.
+
+The reader can claim the queue to be its only consumer. It then asks which positions exist, reads ranges of them, and
+commits a position to remove the messages before it.
+"""
 
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
@@ -26,31 +30,56 @@ from forebay.store.queueing.queue_core import QueueCore
 log = structlog.stdlib.get_logger(__name__)
 
 OBSERVED_MARK = NOT_A_GAP + b"observed:"
-"""Like `RESERVED_MARK`, for readers without a claim. Their positions must not hide a restore from the claim's owner."""
+"""Name prefix of the stored counters of how far readers without an exclusive claim have seen the queue.
+
+Sequence numbers below such a counter are never reused. The reader that holds the claim has separate counters
+(`RESERVED_MARK`), which reveal to it that the queue was restored from a snapshot. If other readers advanced those
+counters, the restore could go unnoticed.
+"""
 USER_MARK = NOT_A_GAP + b"user:"
-"""Followed by the name of the user who claimed. Its value is the token, so a claim of an older release outdates it."""
+"""Name prefix of the stored counter that records which user has claimed the queue as its only consumer.
+
+The user's name follows the prefix, and the value is the claim's token. If an older release later records a new claim
+without updating this counter, the token no longer matches, and the user is ignored.
+"""
 RECORDING_MARK = NOT_A_GAP + b"recording"
-"""Present if expired messages are recorded."""
+"""Name of a flag in the queue's index that turns on the recording of expired messages' positions.
+
+A reader uses those positions to tell expired messages from lost ones.
+"""
 MAX_LISTED_GAPS = 1000
 MAX_READ_MESSAGES = 16_384
 _MESSAGES = pb.ReadRangeResponse.DESCRIPTOR.fields_by_name["messages"].number
 
 
 class Offer(NamedTuple):
-    """What GetPositions returns once it is durable."""
+    """The data for a GetPositions response, captured when the request arrives.
+
+    It has the queue's end positions, and the ID that changes whenever positions may be reused (`incarnation`). The
+    response is sent only after a commit has made this state durable.
+    """
 
     incarnation: str
     ends: Sequence[int]
-    """The next sequence number of each level, priority 0 first."""
+    """For each priority level of the queue, the sequence number that its next message will get.
+
+    Priority 0 comes first.
+    """
     reserved: Sequence[int]
     period: int
 
 
 class QueueClaim:
-    """The claim on one queue. It is stored as marks, so a change is durable and replicated with the next commit."""
+    """A reader's sole right to consume one queue, which it reads by position.
+
+    It is stored in the queue's named counters (marks), so a change is durable and replicated with the next commit.
+    """
 
     def __init__(self, core: QueueCore, on_change: Callable[[], None]) -> None:
-        """`on_change` is called when `owner` or `has_earlier_messages` may have changed, except by `restore`."""
+        """Create the state of an unclaimed queue.
+
+        `on_change` is called when `owner` or `has_earlier_messages` may have changed, except by `restore`.
+        """
         self._core = core
         self._on_change = on_change
         self._levels = get_levels(core.backing)
@@ -64,14 +93,21 @@ class QueueClaim:
         self._has_had_transients = False
         self._token = 0
         self._earlier: list[range] = []
-        """The positions that were assigned before the claim or, if that is later, before the queue started."""
+        """The ranges of positions that the queue had already assigned when a reader claimed exclusive use of it.
+
+        If the queue has restarted since the claim, they are the positions assigned before that restart.
+        """
         self.owner = ""
-        """Empty if the queue is not claimed."""
+        """The name of the reader that has claimed the queue; empty if it is not claimed."""
         self.user: str | None = None
         """The user who made the claim; empty for an unrestricted client. None without a claim, or if it is unknown."""
 
     def restore(self) -> None:
-        """Load the stored claim. Transient messages may have had the last positions, so those are skipped."""
+        """Load the reader's exclusive claim and its related state from the queue's index, at the queue's start.
+
+        The queue's next positions are advanced past all that readers have seen. Otherwise new messages could reuse the
+        positions of transient messages that the restart has dropped.
+        """
         marks = self._core.backing.marks()
         for name, value in marks.items():
             if name.startswith(OWNER_MARK):
@@ -103,16 +139,27 @@ class QueueClaim:
 
     @property
     def has_earlier_messages(self) -> bool:
-        """Whether the claimed queue has messages that may have arrived without the claim's protection."""
+        """Whether the queue still has messages that arrived before a reader claimed exclusive use of it.
+
+        If the queue has restarted since the claim, all messages from before the restart count. A claim protects
+        arriving messages against loss, and these messages may lack that protection.
+        """
         return any(map(self._occupied, self._earlier))
 
     def note_overflow(self, runs: Sequence[Run]) -> None:
-        """Keep a restart from taking these messages for transient ones, which would hide their loss."""
+        """Record that a length limit has dropped these messages, so that a reader sees them as lost.
+
+        Their positions are removed from the ranges that may hold transient messages. After a restart, an empty position
+        in those ranges counts as expired, which would hide the loss.
+        """
         for run in runs if self._backlog.ranges else ():
             self._backlog.forget_before(self._base(run.level) + run.last + 1)
 
     def admit_transients(self) -> bool:
-        """Note that transient messages arrive, and return whether they must be stored durably for the reader."""
+        """Record that transient messages are arriving, and return whether they must be stored durably.
+
+        They must be while a reader has claimed exclusive use of the queue.
+        """
         self._has_had_transients |= not self.owner
         return bool(self.owner)
 
@@ -127,7 +174,10 @@ class QueueClaim:
             raise FailedPreconditionError(problem, reason="CLAIMED")
 
     def acquire(self, owner: str, user: str = "") -> int:
-        """Claim the queue, and return a token that replaces the owner's earlier ones."""
+        """Give the reader named `owner` the sole right to consume the queue, and return a new token for it.
+
+        The reader passes the token in later calls. Its earlier tokens become invalid.
+        """
         spec = self._core.spec
         self._check_supported()
         if not spec.durable:
@@ -149,7 +199,7 @@ class QueueClaim:
         return self._token
 
     def release(self) -> str:
-        """End the claim, if there is one, and return its owner."""
+        """End a reader's sole right to consume the queue, and return that reader's name, or "" if there is none."""
         owner, self.owner = self.owner, ""
         if owner:
             self._backlog.replace(())
@@ -169,7 +219,11 @@ class QueueClaim:
         self.user = user
 
     def offer(self, request: pb.GetPositionsRequest) -> Offer:
-        """Return the present end of each level, and reserve the numbers below it if the request asks for that."""
+        """Handle a GetPositions request, and return the position at which each priority level ends.
+
+        If the request has a claim token or sets `observe`, the end positions are also stored. The positions before them
+        are then never assigned again, even after a restart.
+        """
         self._check_supported()
         has_token = request.HasField("token")
         self._check_incarnation(request.incarnation)
@@ -187,7 +241,10 @@ class QueueClaim:
         return Offer(self._incarnation.get(), ends, list(reserved), period)
 
     def _raise(self, limits: list[int], prefix: bytes, ends: Sequence[int]) -> int:
-        """Raise each level's limit to its end, and return the total increase."""
+        """Raise each priority level's value in `limits` to at least its value in `ends`, and store the changes.
+
+        The values are sequence numbers below which none may be reused. Returns the sum of the increases.
+        """
         before = sum(limits)
         for priority, end in enumerate(ends):
             if end > limits[priority]:
@@ -196,7 +253,10 @@ class QueueClaim:
         return sum(limits) - before
 
     def positions(self, offer: Offer) -> pb.GetPositionsResponse:
-        """Describe the positions of an offer, once it has been committed."""
+        """Build the GetPositions response, which tells a reader the range of positions that it can read.
+
+        `offer` is a snapshot of where each priority level ends. The messages in it must have been committed.
+        """
         levels = [self._describe(priority, end, offer.reserved[priority]) for priority, end in enumerate(offer.ends)]
         return pb.GetPositionsResponse(
             queue_id=self._core.spec.uid,
@@ -226,14 +286,20 @@ class QueueClaim:
         return self._core.backing.position(Span(priority, 0, 0))
 
     def _occupied(self, positions: range) -> list[range]:
-        """Return the positions of a range in one level that have a message."""
+        """Return the parts of a range of queue positions that still hold a message.
+
+        The range must lie within one priority level.
+        """
         priority, seq = self._locate("range", positions.start)
         base, seqs = positions.start - seq, range(seq, seq + len(positions))
         found = intersect(self._levels[priority].occupied(seqs), [seqs])
-        return [range(base + each.start, base + each.stop) for each in found]
+        return [range(base + part.start, base + part.stop) for part in found]
 
     def _record_expiries(self) -> None:
-        """Start to record expired messages. It costs marks, so a queue without such a reader does not."""
+        """Start recording the positions of expired messages, so that a reader can tell them from lost ones.
+
+        The records take disk space, so this begins only when the queue gets its first reader by position.
+        """
         if self._records_expiries:
             return
         self._records_expiries = True
@@ -245,13 +311,19 @@ class QueueClaim:
                 self._expired.add(range(one.stop, other.start) for one, other in pairwise(occupied))
 
     def note_expired(self, spans: Sequence[Span]) -> None:
-        """Record expired messages just before they are removed, if the queue has had a reader."""
+        """Record the positions of expired messages, so that a reader by position does not take them for lost.
+
+        Call it just before they are removed. It does nothing if the queue has never had such a reader.
+        """
         if self._records_expiries:
             position = self._core.backing.position
             self._expired.add(range(start := position(span), start + span.count) for span in spans)
 
     async def read(self, request: pb.ReadRangeRequest) -> bytes:
-        """Return a serialized response with the leading messages of a range, within the size limit but at least one."""
+        """Return a serialized `ReadRangeResponse` with the first messages in the requested range of positions.
+
+        It has as many messages as fit the size limit. The first message is included even if it is larger.
+        """
         self._check_supported()
         spec, backing = self._core.spec, self._core.backing
         start, end = request.range.start, request.range.end
@@ -278,7 +350,10 @@ class QueueClaim:
         return proto_wire.repeated(_MESSAGES, contents) + rest.SerializeToString()
 
     async def commit(self, token: int, positions: Sequence[int], incarnation: str) -> int:
-        """Remove the ready messages before each position in its level, and return their number."""
+        """Remove the ready messages that the queue's reader has processed, and return their number.
+
+        Each of `positions` lies in one priority level, and that level's messages before it are removed.
+        """
         core = self._core
         self._check_incarnation(incarnation)
         self._check_token(token)
@@ -305,14 +380,17 @@ class QueueClaim:
         return removed
 
     def _locate(self, field: str, position: int) -> tuple[int, int]:
-        """Return the priority and sequence number of a position."""
+        """Split a queue position into the priority and the sequence number that it encodes."""
         rank, seq = divmod(position, 1 << RANK)
         if rank >= len(self._levels):
             raise invalid_field(field, f"{position} is in no priority level of the queue: see GetPositions")
         return len(self._levels) - 1 - rank, seq
 
     def get_incarnation(self) -> str:
-        """Return the queue's incarnation, and request the commit that makes a new one durable."""
+        """Return the ID that changes whenever the queue's positions may be reused (its incarnation).
+
+        If the ID is new, request a commit to make it durable.
+        """
         incarnation = self._incarnation.get()
         self._core.request_commit()
         return incarnation
@@ -322,8 +400,12 @@ class QueueClaim:
             raise self._replaced("restored from a backup, or deleted and created again")
 
     def _check_reached(self, positions: Sequence[int], limits: Sequence[int], *, has_token: bool) -> None:
-        """Detect a volume snapshot or lost writes, which look like a crash until a reader knows later positions."""
-        if all(seq <= limits[priority] for priority, seq in [self._locate("reached", each) for each in positions]):
+        """Raise an error if a reader reports positions beyond the highest that the queue has on record.
+
+        The queue records how far its readers can have read. A higher position therefore means that the volume was
+        restored from a snapshot, or has lost writes. Without this check, either would look like an ordinary crash.
+        """
+        if all(seq <= limits[priority] for priority, seq in [self._locate("reached", at) for at in positions]):
             return
         if has_token:  # only the claim's owner may end the incarnation for all readers
             self._incarnation.renew()
@@ -349,4 +431,4 @@ class QueueClaim:
 
 
 def _to_proto(ranges: Iterable[range]) -> list[pb.PositionRange]:
-    return [pb.PositionRange(start=each.start, end=each.stop) for each in ranges]
+    return [pb.PositionRange(start=part.start, end=part.stop) for part in ranges]

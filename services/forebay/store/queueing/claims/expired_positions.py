@@ -1,4 +1,7 @@
-"""Records which positions of a queue have expired, so that a reader can tell them from lost messages."""
+"""Records the queue positions (offsets) of messages that have expired.
+
+A reader that finds no message at a position can then tell an expired message from a lost one.
+"""
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -13,14 +16,18 @@ from forebay.store.backing.priority_queue import RANK
 from forebay.store.backing.ranges import intersect, subtract
 
 EXPIRED_MARK = NOT_A_GAP + b"expired:"
-"""Followed by the bounds of a block. The value is its count."""
+"""Name prefix of the counters in the queue's index that record where messages have expired.
+
+Each counter covers a range of positions, whose start and end follow the prefix in its name. Its value is the number of
+expired messages in that range.
+"""
 MAX_BLOCKS = 1000
 _BOUNDS = Struct(">QQ")
 _START, _STOP = attrgetter("start"), attrgetter("stop")
 
 
 class _Block(NamedTuple):
-    """Consecutive positions of one priority level, and the number of them that have expired."""
+    """A range of queue positions in one priority level, with the number of its messages that have expired."""
 
     start: int
     stop: int
@@ -36,11 +43,15 @@ class _Block(NamedTuple):
 
 
 class ExpiredPositions:
-    """Sorted, disjoint blocks, stored as marks. `occupied` returns the positions of a range that have a message.
+    """Records the positions of a queue's expired messages, as sorted, disjoint ranges (blocks).
 
-    Beyond `MAX_BLOCKS`, neighbors are joined across the messages between them. The empty positions of such a block
-    have expired if its count accounts for all of them. Otherwise none is reported as expired. A loss can hide only
-    behind a message of the same block that a crash has caused to be counted twice.
+    Each block is stored in the queue's index with its number of expired messages. The `occupied` argument is a function
+    that returns the positions in a range that still have a message.
+
+    If there are more than `MAX_BLOCKS` blocks, neighbors are merged, so a block can include messages that have not
+    expired. The empty positions in such a block are reported as expired only if there are no more of them than the
+    block's count. Otherwise a message was lost, and none of them is reported. A loss goes unnoticed only if a crash has
+    caused an expired message in the same block to be counted twice.
     """
 
     def __init__(self, mark: Callable[[bytes, int], None], occupied: Callable[[range], list[range]]) -> None:
@@ -48,10 +59,17 @@ class ExpiredPositions:
         self._occupied = occupied
         self._blocks: list[_Block] = []
         self._floors: dict[int, int] = {}
-        """The position of the last commit, by the rank of its level."""
+        """For each priority level, the queue position up to which the reader has finished with the messages.
+
+        Expiries before it are not recorded. The key is the level's rank, which is in the high bits of a position.
+        """
 
     def restore(self, marks: Mapping[bytes, int]) -> None:
-        """Load the stored blocks. After a crash, some may overlap, or count a message whose removal was not written."""
+        """Load the ranges of expired positions from the counters in the queue's index, and repair them.
+
+        After a crash, ranges may overlap. A range may also count an expired message that is still in the queue, because
+        its removal was not written.
+        """
         stored = [
             _Block._make((*_BOUNDS.unpack_from(name, len(EXPIRED_MARK)), value))
             for name, value in marks.items()
@@ -65,13 +83,13 @@ class ExpiredPositions:
         for _, level in groupby(widest, key=lambda block: block.start >> RANK):
             blocks = list(level)
             empty = self._empty(blocks)
-            corrected += [each._replace(expired=min(each.expired, _count(_within(empty, each)))) for each in blocks]
+            corrected += [b._replace(expired=min(b.expired, _count(_within(empty, b)))) for b in blocks]
         self._replace(slice(None), corrected)
 
     def add(self, positions: Iterable[range]) -> None:
-        """Record that the messages at these positions have expired."""
-        kept = (range(max(each.start, self._floors.get(each.start >> RANK, 0)), each.stop) for each in positions)
-        if not (new := [_Block(each.start, each.stop, len(each)) for each in kept if each]):
+        """Record that the messages in these ranges of queue positions (offsets) have expired."""
+        kept = (range(max(span.start, self._floors.get(span.start >> RANK, 0)), span.stop) for span in positions)
+        if not (new := [_Block(span.start, span.stop, len(span)) for span in kept if span]):
             return
         blocks = self._blocks
         where = slice(
@@ -84,7 +102,10 @@ class ExpiredPositions:
         self._replace(where, joined)
 
     def find(self, positions: range) -> list[range]:
-        """Return the expired positions in a range of one priority level."""
+        """Return the parts of a range of queue positions whose messages are known to have expired.
+
+        The range must lie within one priority level.
+        """
         blocks = self._blocks[self._overlapping(positions)]
         empty = self._empty([block for block in blocks if not block.is_exact])
         found: list[range] = []
@@ -95,23 +116,32 @@ class ExpiredPositions:
         return intersect(found, [positions])
 
     def end_of_level(self, base: int) -> int:
-        """Return the position after the last block of the level that begins at `base`, or `base` if it has none."""
+        """Return the position after the last recorded range of expired messages in one priority level.
+
+        `base` is the level's first position, and is the result if the level has no such range.
+        """
         return max(map(_STOP, self._blocks[self._overlapping(range(base, base + (1 << RANK)))]), default=base)
 
     def forget_before(self, position: int) -> None:
-        """Forget the positions before this one in its level. Call it before their messages are removed."""
+        """Forget which messages have expired before `position`, within that position's priority level.
+
+        Call it before the messages before that position are removed.
+        """
         rank = position >> RANK
         self._floors[rank] = max(position, self._floors.get(rank, 0))
         where = self._overlapping(range(rank << RANK, position))
         rest = [range(position, block.stop) for block in self._blocks[where] if block.stop > position]
-        self._replace(where, [_Block(each.start, each.stop, _count(self.find(each))) for each in rest])
+        self._replace(where, [_Block(part.start, part.stop, _count(self.find(part))) for part in rest])
 
     def _overlapping(self, positions: range) -> slice:
         blocks = self._blocks
         return slice(bisect_right(blocks, positions.start, key=_STOP), bisect_left(blocks, positions.stop, key=_START))
 
     def _empty(self, blocks: Sequence[_Block]) -> list[range]:
-        """Return the empty positions from the first to the last of these blocks, which are in one level."""
+        """Return the positions without a message, between the start of the first block and the end of the last.
+
+        `blocks` are sorted ranges of queue positions, which must all be in one priority level.
+        """
         if not blocks:
             return []
         positions = range(blocks[0].start, blocks[-1].stop)
@@ -134,7 +164,7 @@ def _count(ranges: Iterable[range]) -> int:
 
 def _within(ranges: Sequence[range], block: _Block) -> list[range]:
     where = slice(bisect_right(ranges, block.start, key=_STOP), bisect_left(ranges, block.stop, key=_START))
-    return [range(max(each.start, block.start), min(each.stop, block.stop)) for each in ranges[where]]
+    return [range(max(part.start, block.start), min(part.stop, block.stop)) for part in ranges[where]]
 
 
 def _union(blocks: Sequence[_Block]) -> _Block:
@@ -143,7 +173,10 @@ def _union(blocks: Sequence[_Block]) -> _Block:
 
 
 def _join(blocks: Iterable[_Block]) -> list[_Block]:
-    """Join sorted blocks that overlap, and exact ones that touch."""
+    """Merge overlapping ranges of queue positions in `blocks`, which must be sorted.
+
+    Ranges that only touch are merged too, if every message in both has expired.
+    """
     joined: list[_Block] = []
     for block in blocks:
         if joined and block.start < joined[-1].stop + (block.is_exact and joined[-1].is_exact):
@@ -154,7 +187,10 @@ def _join(blocks: Iterable[_Block]) -> list[_Block]:
 
 
 def _coarsen(blocks: list[_Block]) -> list[_Block]:
-    """Reduce blocks to half the limit. They get similar widths, so that a loss obscures only its surroundings."""
+    """Merge recorded ranges of expired positions until at most half of `MAX_BLOCKS` are left.
+
+    The merged ranges get similar widths, so that a lost message makes only nearby positions uncertain.
+    """
     shift = 1
     while len({block.start >> shift for block in blocks}) > MAX_BLOCKS // 2:
         shift += 1

@@ -11,7 +11,7 @@ from forebay.store.queueing.commit.participant import CommitParticipant
 
 
 class Checkpoints:
-    """At most one checkpoint per queue. `on_finished` receives the queue, and the error if there was one."""
+    """Runs checkpoints, at most one per queue at a time. `on_finished` receives the queue, and the error if any."""
 
     def __init__(
         self, pool: Executor, clock: Clock, on_finished: Callable[[CommitParticipant, Exception | None], None]
@@ -28,7 +28,7 @@ class Checkpoints:
             self.running[participant] = asyncio.ensure_future(self._run(participant))
 
     def pause(self) -> None:
-        """Start no checkpoint until it is time to try a full disk again."""
+        """Start no checkpoints for one retry interval, because the disk is full."""
         self._paused_until = self._clock.monotonic() + full_disk.RETRY_SECONDS
 
     async def wait_for(self, participant: CommitParticipant) -> None:

@@ -1,4 +1,4 @@
-"""Message contents that are not embedded in an index, and await a commit."""
+"""Message bodies that go to the message store, not into a queue index, and await a commit."""
 
 from collections.abc import Sequence
 
@@ -6,15 +6,21 @@ from forebay.msgstore import Put
 
 
 class ContentLists:
-    """Contents that await a commit, for the persistent and the transient message store."""
+    """Message bodies that await a commit, in separate lists for persistent and transient messages."""
 
     def __init__(self) -> None:
         self.new: tuple[list[Put], list[Put]] = ([], [])
         self.taken: tuple[list[Put], list[Put]] = ([], [])
-        """Those of the current commit, and those that earlier commits have postponed."""
+        """The message bodies that a commit has collected but not yet stored: persistent, then transient.
+
+        They include the bodies that earlier commits had to postpone.
+        """
 
     def take(self) -> list[Put]:
-        """Include the new contents in the current commit, and return the persistent ones."""
+        """Hand the message bodies that were added since the last call to the commit that is starting.
+
+        Return those of persistent messages.
+        """
         new, self.new = self.new, ([], [])
         for taken, puts in zip(self.taken, new, strict=True):
             taken.extend(puts)
@@ -22,38 +28,48 @@ class ContentLists:
 
     @property
     def waiting(self) -> bool:
-        """Whether taken contents are not stored yet."""
+        """Whether any message bodies were handed to a commit, but have not been written to disk yet."""
         return any(self.taken)
 
     @property
     def empty(self) -> bool:
-        """Whether there are neither taken nor new contents."""
+        """Whether no message body is waiting to be stored."""
         return not (any(self.taken) or any(self.new))
 
 
 class PendingContents:
-    """The contents of publishes, and those of dead letters, which may use the disk's reserve."""
+    """The message bodies that the next commit must write to disk.
+
+    Those of dead letters are listed apart from newly published ones, because only dead letters may use the emergency
+    reserve of disk space.
+    """
 
     def __init__(self) -> None:
         self.published = ContentLists()
         self.letters = ContentLists()
         self.present = False
-        """Whether either of them may have any."""
+        """Whether any bodies of published messages or dead letters may still have to be written to disk."""
 
     def add(self, puts: Sequence[Put], *, persistent: bool, letters: bool) -> None:
-        """Add contents for the next commit."""
+        """Add message bodies for the next commit to store. `letters` means that they belong to dead letters."""
         (self.letters if letters else self.published).new[0 if persistent else 1].extend(puts)
         self.present = True
 
     def take(self) -> list[Put]:
-        """See `ContentLists.take`."""
+        """Hand the message bodies that were added since the last call to the commit that is starting.
+
+        Return those of persistent messages.
+        """
         return self.published.take() + self.letters.take()
 
     @property
     def waiting(self) -> bool:
-        """See `ContentLists.waiting`."""
+        """Whether any message bodies were handed to a commit, but have not been written to disk yet."""
         return self.published.waiting or self.letters.waiting
 
     def note_stored(self) -> None:
-        """Update `present` after an attempt to store the taken contents."""
+        """Recompute `present`, the flag that message bodies remain to be written.
+
+        Call it after a commit has tried to write them.
+        """
         self.present = not (self.published.empty and self.letters.empty)

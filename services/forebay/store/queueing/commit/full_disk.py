@@ -18,18 +18,24 @@ RETRY_SECONDS = 1.0
 
 
 class FullDisk:
-    """The state of commits on a full disk. `on_change` receives the error when the disk fills, and "" afterwards."""
+    """Tracks the changes that could not be committed because the disk is full, and schedules their retry.
+
+    The callback `on_change` receives the error text when the disk fills up, and "" when it has space again.
+    """
 
     def __init__(
         self, clock: Clock, schedule: CommitSchedule, contents: PendingContents, on_change: Callable[[str], None]
     ) -> None:
         self.problem = ""
-        """The last error, while anything is postponed."""
+        """The last disk-full error while any change is postponed; otherwise empty."""
         self.postponed: dict[CommitParticipant, None] = {}
-        """Participants with changes that wait for disk space."""
+        """The queues with changes that wait for disk space."""
         self.retry_due = False
         self.tries_publishes = True
-        """Whether the current commit tries to store the contents of publishes."""
+        """Whether the current commit tries to store the bodies of published messages.
+
+        It is false while earlier bodies wait for disk space and their retry is not yet due.
+        """
         self._clock = clock
         self._schedule = schedule
         self._contents = contents
@@ -44,7 +50,10 @@ class FullDisk:
         self.problem = str(error)
 
     def begin_commit(self) -> None:
-        """Include what was postponed in the commit that is about to take its changes, if a retry is due."""
+        """Prepare for a commit.
+
+        If it is time to retry the queues whose changes did not fit on the disk, include them in this commit.
+        """
         self.tries_publishes = self.retry_due or not self._contents.published.waiting
         if self.retry_due:
             self._schedule.changed |= self.postponed
@@ -52,7 +61,11 @@ class FullDisk:
             self.retry_due = False
 
     def must_wait(self, participant: CommitParticipant) -> bool:
-        """Return whether a queue's changes wait for the next retry, or may refer to contents that do."""
+        """Return whether a queue's changes must wait until writes to the full disk are retried.
+
+        They must if the queue already has changes that wait for disk space. They also must if they may refer to message
+        bodies that wait for disk space.
+        """
         return (
             participant in self.postponed
             or (self._contents.published.waiting and participant.has_publishes)
@@ -60,7 +73,10 @@ class FullDisk:
         )
 
     def end_commit(self) -> None:
-        """Schedule a retry, or report that nothing waits any more."""
+        """After a commit on a full disk, schedule a retry if any changes still wait for space.
+
+        Otherwise, report that the disk has space again.
+        """
         if self.postponed or self._contents.waiting:
             self._retry = self._retry or asyncio.ensure_future(self._retry_later())
             return

@@ -24,27 +24,30 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class Followers(Protocol):
-    """Replicas that must store a change before it is committed; see `replication.primary.followers`."""
+    """The primary's interface to its mirror pods, which must store a change before it counts as committed.
+
+    See `replication.primary.followers`.
+    """
 
     @property
     def store_moves(self) -> bool:
-        """Whether all of them store the removals of a move with it."""
+        """Whether all mirrors can store a transfer between queues in one record, with its removals and arrivals."""
         ...
 
     def ship(self, puts: Sequence[Put]) -> None:
-        """Send them the changes so far, with these bodies."""
+        """Send all changes made so far to the mirrors, together with the message bodies in `puts`."""
         ...
 
     async def commit(self) -> None:
-        """Return when they have stored what was sent."""
+        """Wait until every in-sync mirror has stored what was sent."""
         ...
 
     def take_pause(self) -> float:
-        """Return the seconds for which they have asked the publishers to pause since the last call."""
+        """Return for how many seconds publishers should pause, as requested by mirror pods since the last call."""
         ...
 
     def leads(self, resume: Callable[[], None]) -> bool:
-        """Return whether this is certainly still their primary. If not, call `resume` once it is."""
+        """Return whether this pod is certainly still the primary. If not, call `resume` once it is."""
         ...
 
 
@@ -58,10 +61,13 @@ class FsyncPolicy:
 
 
 class GroupCommitter:
-    """Runs the commits of a store.
+    """Makes the changes of all queues of a Store durable in shared commits (group commit).
 
-    `on_full` receives the error while the disk is full, and "" afterwards. `write_output` sends what the connections
-    have gathered. `pause_publishers` receives the seconds for which no more messages should come in.
+    It takes three callbacks:
+
+    - `on_full` is called with the error when the disk fills up, and with "" when it has space again.
+    - `write_output` is called to write the client connections' buffered output to their sockets.
+    - `pause_publishers` is called with the number of seconds for which the Store should accept no more messages.
     """
 
     def __init__(
@@ -100,16 +106,19 @@ class GroupCommitter:
 
     @property
     def writes(self) -> int:
-        """Number of index writes since startup."""
+        """Number of times that a queue's changes were written to disk since startup, summed over all queues."""
         return self._writer.sections + self.unlogged.writes
 
     def put(self, puts: Sequence[Put], *, persistent: bool, letters: bool = False) -> None:
-        """Add contents to write in the next commit, before the indexes that refer to them."""
+        """Add message bodies for the next commit to write, before the queue indexes that refer to them.
+
+        `letters` means that they belong to dead letters.
+        """
         self._contents.add(puts, persistent=persistent, letters=letters)
         self._schedule.request()
 
     def is_held_up(self, participant: CommitParticipant) -> bool:
-        """Return whether a queue has postponed changes, or a part in a move that is not committed."""
+        """Return whether a queue's changes wait for disk space, or it is in an uncommitted transfer between queues."""
         moving = any(participant in move.targets or participant in move.sources for move in self.moves.pending)
         return moving or self._full_disk.must_wait(participant)
 
@@ -121,7 +130,11 @@ class GroupCommitter:
         await future
 
     def leave(self, participant: CommitParticipant) -> None:
-        """Stop syncing a queue that has stopped. It stays in the next commit, because a move may need its changes."""
+        """Exclude a stopped queue from future disk syncs.
+
+        The queue still takes part in the next commit, which writes its pending changes if they are part of an atomic
+        transfer of messages between queues.
+        """
         self.unlogged.forget(participant)
 
     def run(self) -> Coroutine[None, None, None]:
@@ -181,7 +194,10 @@ class GroupCommitter:
             await self._trimmer.wait_for_memory()
 
     def _take(self, moves: Sequence[Move]) -> Batches:
-        """Take the changes and contents of a commit, and send them to the mirrors."""
+        """Collect the queues' changes and message bodies for a commit, and send them to any mirrors.
+
+        Return each queue with its batch of changes.
+        """
         if self._full_disk.problem:
             self._full_disk.begin_commit()
         changed = self._schedule.changed
@@ -219,7 +235,10 @@ class GroupCommitter:
             participant.settle_removals(batch)
 
     def _finish(self, batches: Batches, outcome: Outcome, barriers: Sequence[asyncio.Future[None]]) -> None:
-        """Handle write errors, start the checkpoints that are due, and schedule the retry of what was postponed."""
+        """Complete a commit: handle its write errors, start the checkpoints that are due, and resolve `barriers`.
+
+        If the disk is full, also schedule a retry of the changes that did not fit.
+        """
         _, _, failed = outcome
         for participant, error in failed.items():
             self._handle_write_error(participant, error)

@@ -1,8 +1,9 @@
-"""Moves: messages arrive in some queues and leave others in one record of the write-ahead log.
+"""Atomic transfers of messages between queues, called moves.
 
-The arrivals are ordinary changes of the targets. The removals stay with the move, and reach the indexes of the sources
-only with that record, so nothing that writes a source alone can store them early. Until then, the targets are tied:
-they are written together with the move, or not at all.
+A move adds messages to its target queues and removes messages from its source queues, in one record of the write-ahead
+log. The additions enter the targets like any new messages. The removals are kept in the `Move` object until the record
+is written, so a separate write of a source queue cannot store them too early. Until then, the targets' changes can be
+written only together with the move.
 """
 
 import asyncio
@@ -15,39 +16,62 @@ from forebay.store.queueing.commit.participant import CommitParticipant
 
 
 class Move:
-    """A batch of dead letters or of due messages, or a transaction. Queues add to it through `QueueMoves`."""
+    """An atomic transfer of messages: additions to some queues and removals from others, in one commit.
+
+    It is used for dead letters, for delayed messages that have become due, and for transactions. Each queue adds its
+    part through `QueueMoves`.
+    """
 
     def __init__(self) -> None:
         self.targets: dict[CommitParticipant, LoggedIndex] = {}
-        """The logged queues that receive messages, each with the index that is tied."""
+        """The queues that receive messages in this atomic transfer, each with its index.
+
+        Only queues that use the write-ahead log are listed. Until the transfer is written to the log, their new
+        messages cannot be written separately from it.
+        """
         self.sources: dict[CommitParticipant, None] = {}
         self.removals: list[tuple[LoggedIndex, range]] = []
         self.atomic = True
-        """Whether the record holds all arrivals. If not, the sources must wait for their confirms instead."""
+        """Whether all messages that this transfer adds to queues are in its one write-ahead log record.
+
+        If not, the source queues must keep their messages until the target queues have confirmed them.
+        """
         self.stores_removals = True
-        """Whether the record stores all removals, on all replicas. If not, the next commit of the sources does."""
+        """Whether this transfer's log record also removes all its messages from their source queues.
+
+        That must hold on every replica. If it does not, the next commit of the source queues stores the removals.
+        """
         self.logged = False
         self._callbacks: list[tuple[CommitParticipant, Callable[[], None]]] = []
         self._finished = asyncio.Event()
 
     def add_target(self, queue: CommitParticipant, index: LoggedIndex) -> None:
-        """Include the changes of a queue."""
+        """Add a queue that receives messages in this atomic transfer between queues.
+
+        Until the transfer is in the write-ahead log, the queue's new messages cannot be written there without it.
+        """
         if queue not in self.targets:
             self.targets[queue] = index
             index.tie()
 
     def after_commit(self, queue: CommitParticipant, callback: Callable[[], None]) -> None:
-        """Call back once the move is committed, even if the queue has crashed. An exception crashes that queue."""
+        """Call `callback` once this atomic transfer of messages is committed, even if `queue` has crashed by then.
+
+        An exception in the callback crashes `queue`.
+        """
         self._callbacks.append((queue, callback))
 
     def note_logged(self) -> None:
-        """Untie the targets, because the record has been written."""
+        """Record that this atomic transfer of messages has been written to the write-ahead log.
+
+        The queues that receive its messages may then be written independently of each other again.
+        """
         self.logged = True
         for index in self.targets.values():
             index.untie()
 
     def finish(self) -> None:
-        """Notify those who wait for the commit."""
+        """Run the callbacks and wake the tasks that wait for this atomic transfer to be committed."""
         callbacks, self._callbacks = self._callbacks, []
         for queue, callback in callbacks:
             try:
@@ -57,22 +81,28 @@ class Move:
         self._finished.set()
 
     async def committed(self) -> None:
-        """Wait for the commit. It cannot fail, but a full disk postpones it."""
+        """Wait until this atomic transfer of messages is committed. It cannot fail, but a full disk delays it."""
         await self._finished.wait()
 
 
 class Moves:
-    """The moves of a store that are not committed yet."""
+    """The atomic transfers of messages between a store's queues (moves) that are not committed yet."""
 
     def __init__(self, request_commit: Callable[[], None]) -> None:
         self.current: Move | None = None
-        """The move that new messages and acknowledgements belong to."""
+        """The atomic transfer between queues that is being built, or None.
+
+        While it is set, published messages and acknowledgements become part of it.
+        """
         self.pending: dict[Move, None] = {}
         self._request_commit = request_commit
 
     @contextmanager
     def open(self) -> Iterator[Move]:
-        """Make one move of what a block publishes and acknowledges. The block must not await."""
+        """Collect what a `with` block publishes and acknowledges into one atomic commit (move).
+
+        The block must not await.
+        """
         move = self.current = Move()
         try:
             yield move
@@ -85,27 +115,36 @@ class Moves:
                 move.finish()
 
     def finish(self, moves: Iterable[Move]) -> None:
-        """Finish those moves of a commit that it has written."""
+        """Complete the atomic transfers in `moves` that are in the write-ahead log, and run their callbacks.
+
+        Transfers that could not be written stay pending.
+        """
         for move in moves:
             if move.logged:
                 del self.pending[move]
                 move.finish()
 
     async def wait_for(self, queue: CommitParticipant) -> None:
-        """Wait until the moves that a queue has a part in are committed."""
-        for move in [each for each in self.pending if queue in each.targets or queue in each.sources]:
+        """Wait until all atomic transfers of messages into or out of a queue are committed."""
+        for move in [m for m in self.pending if queue in m.targets or queue in m.sources]:
             await move.committed()
 
 
 class TiedQueues(NamedTuple):
-    """Queues that can only be written together, and the moves into them."""
+    """A group of queues whose changes must be written together, in one write-ahead log record.
+
+    They are linked by `moves`, the atomic transfers that put messages into them.
+    """
 
     queues: list[CommitParticipant]
     moves: list[Move]
 
 
 def tie_queues(queues: Iterable[CommitParticipant], moves: Iterable[Move]) -> list[TiedQueues]:
-    """Divide queues and the targets of moves into the smallest groups that split no move."""
+    """Group the queues that must be written together because one atomic transfer adds messages to them all.
+
+    Groups that share a queue are merged. Every other queue forms a group of its own.
+    """
     groups = {queue: TiedQueues([queue], []) for queue in queues}
     for move in moves:
         group = None

@@ -10,26 +10,38 @@ class CommitParticipant(Protocol):
     """A queue that takes part in group commits. Methods handle their own errors unless documented otherwise."""
 
     logged: bool
-    """Whether the log can write its batches. `write` and `sync` are then unused, and checkpoints delay no commit."""
+    """Whether this queue's changes are written to the Store's shared write-ahead log.
+
+    If so, the committer does not call `write` or `sync`, and the queue's checkpoints do not delay commits.
+    """
 
     def take(self) -> Batch | None:
         """Return the changes to write, or None if there are none."""
         ...
 
     def mark_sequences(self) -> None:
-        """Record the publishers' numbers of the messages so far. `take` does so too."""
+        """Add each publisher's highest sequence number to the data that the queue writes next.
+
+        The numbers serve to detect duplicates after a restart. `take` also does this.
+        """
         ...
 
     def write(self, batch: Batch, *, sync: bool) -> None:
-        """Write a batch. Blocks, and may raise."""
+        """Write the queue's changes that `take` has returned to disk, and fsync them if `sync` is true.
+
+        It blocks, and may raise an exception.
+        """
         ...
 
     def settle(self, batch: Batch | None) -> bool:
-        """Handle the commit of what `take` returned, which may be None. Returns whether messages became ready."""
+        """Notify the queue that `batch`, the result of its last `take`, has been committed.
+
+        `batch` is None if there were no changes. Returns whether any messages have become ready for delivery.
+        """
         ...
 
     def dispatch(self) -> None:
-        """Offer those messages to the consumers."""
+        """Offer the messages that have become ready to the consumers."""
         ...
 
     @property
@@ -39,11 +51,14 @@ class CommitParticipant(Protocol):
 
     @property
     def has_letters(self) -> bool:
-        """Whether they include dead letters."""
+        """Whether the queue's changes in the current commit include dead letters that it has received."""
         ...
 
     def settle_removals(self, batch: Batch) -> None:
-        """Like `settle`, for a batch without its new messages and marks, which wait for disk space."""
+        """Notify the queue that only the message removals in `batch` have been committed.
+
+        The batch's new messages and counter updates still wait for disk space.
+        """
         ...
 
     def crash(self, error: Exception) -> None:
@@ -71,4 +86,4 @@ class CommitParticipant(Protocol):
 
 Batches = Sequence[tuple[CommitParticipant, Batch | None]]
 Errors = dict[CommitParticipant, Exception]
-"""The participants whose write has failed."""
+"""Maps each queue that could not write its changes in a commit to the exception that it got."""

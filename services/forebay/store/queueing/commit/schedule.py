@@ -7,9 +7,12 @@ from math import inf
 from forebay.store.queueing.commit.participant import CommitParticipant
 
 LAZY_COMMIT_SECONDS = 0.01
-"""Maximum delay of a change that nobody waits for, so that it can share a commit."""
+"""Maximum seconds by which the commit of a non-urgent change is delayed.
+
+The delay lets several changes share one commit.
+"""
 SETTLEMENT_SECONDS = 0.003
-"""The same for a settlement that is reported to its consumer."""
+"""Maximum seconds that a commit is delayed if a consumer waits for it to confirm an ack or a rejection."""
 
 
 class CommitSchedule:
@@ -17,13 +20,13 @@ class CommitSchedule:
 
     def __init__(self) -> None:
         self.changed: dict[CommitParticipant, None] = {}
-        """The participants of the next commit, which removes them."""
+        """The queues that have changes for the next commit."""
         self._loop = asyncio.get_running_loop()
         self._requested = False
         self._idle: asyncio.Future[None] = self._loop.create_future()
-        """What `run` waits for while no commit is requested."""
+        """The future that `run` waits for while no commit is requested."""
         self._lazy_delay = inf
-        """The shortest delay that was asked for since the last commit began."""
+        """The shortest commit delay, in seconds, that a non-urgent change has requested since the last commit began."""
         self._lazy_deadline = inf
         self._timer_deadline = inf
         self._lazy_timer: asyncio.TimerHandle | None = None
@@ -41,7 +44,7 @@ class CommitSchedule:
             self._idle.set_result(None)
 
     def add_lazy(self, participant: CommitParticipant, seconds: float = LAZY_COMMIT_SECONDS) -> None:
-        """Include a changed queue in a commit that starts within some time."""
+        """Include a changed queue in the next commit, which must start within `seconds`."""
         self.changed[participant] = None
         if seconds < self._lazy_delay and not self._requested:
             self._lazy_delay = seconds
@@ -50,7 +53,10 @@ class CommitSchedule:
                 self._set_timer()
 
     def _set_timer(self) -> None:
-        """Set the timer. Commits leave it running, because replacing it costs more than a needless call."""
+        """Set the timer that starts a delayed commit, replacing any earlier one.
+
+        A commit does not cancel the timer, because that costs more than letting it fire needlessly.
+        """
         if self._lazy_timer:
             self._lazy_timer.cancel()
         self._timer_deadline = self._lazy_deadline

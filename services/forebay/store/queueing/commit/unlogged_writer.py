@@ -1,4 +1,7 @@
-"""Writes and syncs the queues that have no part in the write-ahead log: plug-ins and temporary queues."""
+"""Writes and syncs the changes of queues that do not use the Store's shared write-ahead log.
+
+Those are temporary queues, and queues whose storage is implemented by a plug-in.
+"""
 
 import asyncio
 from collections.abc import Sequence
@@ -11,7 +14,7 @@ from forebay.store.backing.protocol import Batch
 from forebay.store.queueing.commit.participant import CommitParticipant, Errors
 
 WRITERS = 4
-"""Number of threads for checkpoints, and for the writes of queues that are not logged."""
+"""Number of threads that run checkpoints and write the queues which do not use the write-ahead log."""
 
 
 class _WriteResult(NamedTuple):
@@ -21,32 +24,38 @@ class _WriteResult(NamedTuple):
 
 
 class UnloggedWriter:
-    """Lets each queue write its own files, several queues at a time."""
+    """Writes the changes of queues that use their own files instead of the shared write-ahead log.
+
+    Several queues are written in parallel, in worker threads.
+    """
 
     def __init__(self, pool: Executor) -> None:
         self.writes = 0
-        """Number of writes since startup."""
+        """Number of times since startup that a queue has written changes to its own files."""
         self.syncs = 0
-        """Number of syncs since startup."""
+        """Number of times since startup that a queue has synced its own files to disk."""
         self.sync_seconds = 0.0
-        """Total duration of those syncs."""
+        """Total seconds spent in syncs since startup."""
         self._pool = pool
         self._loop = asyncio.get_running_loop()
         self._unsynced: dict[CommitParticipant, None] = {}
-        """Participants that were written without a sync."""
+        """The queues whose changes were written to their files, but not yet synced to disk."""
 
     async def write(self, batches: Sequence[tuple[CommitParticipant, Batch]], *, sync: bool) -> Errors:
-        """Write the batches, and return the errors."""
+        """Write each queue's batch of changes to the queue's own files.
+
+        Return the exception of each queue whose write has failed.
+        """
         self.writes += len(batches)
         results: list[_WriteResult] = []
         parts = [batches[start::WRITERS] for start in range(min(WRITERS, len(batches)))]
         for write in [self._loop.run_in_executor(self._pool, _write_part, part, sync, results) for part in parts]:
             await write
         if sync:
-            self._count_syncs(len(results), sum(each.seconds for each in results))
+            self._count_syncs(len(results), sum(result.seconds for result in results))
         else:
             self._unsynced.update(dict.fromkeys(participant for participant, _ in batches))
-        return {each.participant: each.error for each in results if each.error}
+        return {result.participant: result.error for result in results if result.error}
 
     async def sync(self) -> None:
         """Sync the queues that were written without a sync."""
@@ -70,7 +79,10 @@ class UnloggedWriter:
 
 
 def _write_part(batches: Sequence[tuple[CommitParticipant, Batch]], sync: bool, results: list[_WriteResult]) -> None:
-    """Write batches in a worker thread, and append each result to `results`."""
+    """Write each queue's batch of changes to disk, and append its duration and any error to `results`.
+
+    It runs in a worker thread.
+    """
     for participant, batch in batches:
         started = perf_counter()
         error: Exception | None = None

@@ -24,15 +24,18 @@ class FutureWaiter(NamedTuple):
     future: asyncio.Future[None]
 
     def committed(self) -> None:
-        """See `CommitWaiter`."""
+        """Resolve the future, because the changes that it waits for have been committed."""
         if not self.future.done():
             self.future.set_result(None)
 
     def failed(self, reason: str) -> None:
-        """See `CommitWaiter`."""
+        """Report that the queue crashed or was removed, so the awaited changes may be lost."""
         if not self.future.done():
             self.future.set_exception(UnavailableError(reason, reason="QUEUE_CRASHED", retry_after=1.0))
 
 
 class RemovalFuture(FutureWaiter):
-    """A `FutureWaiter` that awaits only the removal of messages, and so need not wait for disk space."""
+    """A `FutureWaiter` that is resolved as soon as the removals of messages are committed.
+
+    On a full disk, it does not wait for the queue's new messages, which need space.
+    """

@@ -1,10 +1,11 @@
 """Writes a commit to the local disk.
 
-A commit is one record in the write-ahead log. Large contents go to the message store before it, and queues that are
-not logged write their own changes after it.
+A commit is one record in the write-ahead log. Large message bodies are written to the message store before that record.
+Queues that do not use the log write their own files after it.
 
-New messages that do not fit on the disk are postponed and retried. Meanwhile the acknowledgements of their queues are
-committed without them, because those free the space. A move is written or postponed as a whole.
+If new messages do not fit on the disk, they are retried later. The acknowledgements of the same queues are still
+committed, because they free disk space. An atomic transfer of messages between queues is written or postponed as a
+whole.
 """
 
 import asyncio
@@ -24,17 +25,25 @@ from forebay.store.queueing.commit.unlogged_writer import UnloggedWriter
 from forebay.store.storage import Storage
 
 Outcome = tuple[Batches, Sequence[tuple[CommitParticipant, Batch]], Errors]
-"""The batches that were written whole, those of which only the removals were, and the errors."""
+"""The result of writing a commit, as a tuple of three parts.
+
+- The queues whose batch of changes was written completely, each with that batch.
+- The queues for which only message removals were written, because the disk is full.
+- The exception of each queue whose write has failed.
+"""
 
 
 class CommitWriter:
-    """Writes one commit at a time."""
+    """Writes a group commit to disk: first the message bodies, then the changes of the queues.
+
+    It handles one commit at a time.
+    """
 
     def __init__(
         self, storage: Storage, contents: PendingContents, full_disk: FullDisk, unlogged: UnloggedWriter
     ) -> None:
         self.sections = 0
-        """Number of index writes to the log since startup."""
+        """Number of times since startup that a queue index's changes were written to the write-ahead log."""
         self._stores = (storage.persistent, storage.transient)
         self._wal = storage.wal
         self._trimmer = storage.trimmer
@@ -44,7 +53,11 @@ class CommitWriter:
         self._unlogged = unlogged
 
     async def write(self, batches: Batches, moves: Sequence[Move], *, sync: bool, complete: bool) -> Outcome:
-        """Write the contents, batches and moves. `complete` says that no queue with changes skips this commit."""
+        """Write one commit to disk: the message bodies, each queue's changes, and the transfers between queues.
+
+        `complete` is true if the commit includes every queue that has changes. Only then may the bodies go into the
+        write-ahead log.
+        """
         # Contents come first, so that no index entry on disk refers to a missing one.
         if self._contents.present:
             if complete:
@@ -60,7 +73,11 @@ class CommitWriter:
 
     # Contents
     async def _log_contents(self, batches: Batches, moves: Sequence[Move], sync: bool) -> None:
-        """Write the persistent contents in one record with the changes that refer to them, if the log takes them."""
+        """Try to write the commit's persistent message bodies to the write-ahead log.
+
+        The bodies and the queues' changes go into one log record. If that is not possible, the bodies stay pending for
+        the message store.
+        """
         published, transient = self._contents.published.taken
         letters, transient_letters = self._contents.letters.taken
         puts = published + letters
@@ -78,7 +95,7 @@ class CommitWriter:
             letters.clear()
 
     async def _store_contents(self) -> None:
-        """Commit the taken contents to the message stores, or leave them for a retry."""
+        """Write this commit's message bodies to the message stores, or leave them for a retry."""
         contents = self._contents
         for store, puts, letters in zip(self._stores, contents.published.taken, contents.letters.taken, strict=True):
             if not (puts or letters):
@@ -102,14 +119,17 @@ class CommitWriter:
     async def _write_batches(
         self, batches: Batches, moves: Sequence[Move], sync: bool, mode: type[JournalPosition] = JournalPosition
     ) -> Errors:
-        """Write the batches and moves that need it, and return the errors."""
+        """Write each queue's changes, and the atomic transfers of messages between queues, to disk.
+
+        Return the exception of each queue whose write has failed.
+        """
         failed: Errors = {}
         moves = moves and [move for move in moves if not move.logged]
         try:
             if written := self._append(batches, moves, (), sync, mode):
                 await written
         except DiskFullError as error:
-            failed = {each: error for each, batch in batches if each.logged and batch and batch.needs_disk}
+            failed = {queue: error for queue, batch in batches if queue.logged and batch and batch.needs_disk}
             failed |= dict.fromkeys(_affected(moves, mode), error)
         else:
             for move in moves:
@@ -117,14 +137,14 @@ class CommitWriter:
         others = []
         for participant, batch in batches:
             if not participant.logged and batch and batch.needs_disk:
-                taken = batch.taken if mode is JournalPosition else tuple(mode(*each) for each in batch.taken)
+                taken = batch.taken if mode is JournalPosition else tuple(mode(*part) for part in batch.taken)
                 others.append((participant, batch._replace(taken=taken)))
         return failed | await self._unlogged.write(others, sync=sync) if others else failed
 
     def _append(
         self, batches: Batches, moves: Sequence[Move], puts: Sequence[Put], sync: bool, mode: type[JournalPosition]
     ) -> asyncio.Future[None] | None:
-        """Start writing the record of the logged queues, if there is anything to write."""
+        """Start writing one write-ahead log record for the queues that use the log, if they have anything to write."""
         indexes = []
         for participant, batch in batches:
             if batch and participant.logged:
@@ -144,26 +164,34 @@ class CommitWriter:
         for group in tie_queues((participant for participant, _ in batches), moves):
             if any(map(self._full_disk.must_wait, group.queues)):
                 waiting.update(group.queues)
-        ready = [each for each in batches if each[0] not in waiting]
+        ready = [item for item in batches if item[0] not in waiting]
         failed = await self._write_batches(ready, [move for move in moves if waiting.isdisjoint(move.targets)], sync)
-        return await self._free_space(ready, [each for each in batches if each[0] in waiting], moves, failed, sync)
+        return await self._free_space(ready, [item for item in batches if item[0] in waiting], moves, failed, sync)
 
     async def _free_space(
         self, tried: Batches, postponed: Batches, moves: Sequence[Move], failed: Errors, sync: bool
     ) -> Outcome:
-        """Write what frees space, out of the batches and moves that were postponed or did not fit."""
+        """Write as much of a commit as possible after the disk has filled up.
+
+        Dead letters are retried using the emergency reserve of disk space. For the other queues that did not fit or
+        were postponed, new messages are left out, and removals are written because they free space.
+        """
         failed = await self._write_letters(tried, moves, failed, sync)
-        postponed = [*postponed, *(each for each in tried if isinstance(failed.get(each[0]), DiskFullError))]
+        postponed = [*postponed, *(item for item in tried if isinstance(failed.get(item[0]), DiskFullError))]
         self._full_disk.postponed |= dict.fromkeys(participant for participant, _ in postponed)
-        removals = [(each, batch._replace(arrivals=(0,) * len(batch.arrivals))) for each, batch in postponed if batch]
+        removals = [(queue, batch._replace(arrivals=(0,) * len(batch.arrivals))) for queue, batch in postponed if batch]
         unwritten = await self._write_batches(removals, [move for move in moves if not move.targets], sync, Removals)
         self._full_disk.postponed |= dict.fromkeys(unwritten)
         failed |= unwritten
-        whole = [each for each in tried if each[0] not in failed]
-        return whole, [each for each in removals if each[0] not in unwritten], failed
+        whole = [item for item in tried if item[0] not in failed]
+        return whole, [item for item in removals if item[0] not in unwritten], failed
 
     async def _write_letters(self, tried: Batches, moves: Sequence[Move], failed: Errors, sync: bool) -> Errors:
-        """Let the queues without publishes that did not fit use the reserve, and return the errors that remain."""
+        """Retry the writes that failed on a full disk, now using the emergency reserve of disk space.
+
+        The reserve is meant for dead letters, so a queue with new messages from publishers is not retried. Returns the
+        errors that remain.
+        """
         batch_of = dict(tried)
         full = dict.fromkeys(queue for queue, error in failed.items() if isinstance(error, DiskFullError))
         # One group at a time, because the dead letters of another may not fit.
@@ -177,7 +205,11 @@ class CommitWriter:
 
 
 def _affected(moves: Sequence[Move], mode: type[JournalPosition]) -> list[CommitParticipant]:
-    """Return the queues that must wait because these moves did not fit. Sources do only if nothing else fits."""
+    """Return the queues whose writes must wait, because moving these messages between queues found the disk full.
+
+    Normally those are the target queues. If the write only removed the messages from their source queues, they are the
+    source queues.
+    """
     if mode is Removals:
         return [queue for move in moves for queue in move.sources if queue.logged]
     return [queue for move in moves for queue in move.targets]

@@ -1,4 +1,6 @@
-"""Dead letters: the messages that a queue rejects, expires or has no room for, on their way to other queues.
+"""Forwards dead letters, the messages that are rejected, expire or exceed a limit, to their target queues.
+
+The diagram shows the states of a dead letter. Its queue sends dead letters in order from a FIFO (IN LINE).
 
     rejected, expired, over a limit
                  |
@@ -14,9 +16,11 @@
            REFUSED <-----------------------+--+  a target has crashed (back in line, if the order matters)
                           WAIT_FOR_ROOM
 
-In every state, the letter is a held message of its own queue. It leaves in the same move in which it arrives. If a
-target keeps its own files, or none is durable, it leaves once they have confirmed.
+In every state, the message stays in its source queue, like an unacknowledged one. It is normally removed from there in
+the same atomic commit that adds it to its targets. If a target does not use the write-ahead log, or no target is
+durable, it is instead removed after the targets have confirmed it.
 
-`decision` has the rules, and `forwarder` carries them out for the whole Store. Each queue has a `publisher`, which
-sends its letters and removes them, and keeps the others in `waiting`. Delayed messages that are due take the same path.
+The module `decision` has the rules, and `forwarder` applies them for the whole Store. For each queue, `publisher` sends
+the dead letters and removes them, and `waiting` keeps those that cannot be sent yet. Delayed messages are forwarded in
+the same way when their delay ends.
 """

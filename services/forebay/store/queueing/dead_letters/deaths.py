@@ -18,7 +18,8 @@ def make_dead_letter(
 ) -> pb.Message:
     """Build the dead letter for a stored message.
 
-    It is readdressed to `exchange` and, unless that is None, to `address`. Its TTL moves into the `deaths` history.
+    Its exchange is set to `exchange`. Its routing key is set to `address`, or kept if `address` is None. Its TTL is
+    cleared, and recorded in its dead-letter history (`deaths`).
     """
     message = pb.Message.FromString(content)
     message.ClearField("publisher")
@@ -30,7 +31,7 @@ def make_dead_letter(
     if message.mqtt.retain:
         message.mqtt.retain = False
     death = _death(message, queue, reason, now_ms)
-    others = [each for each in message.deaths if (each.queue, each.reason) != (queue, reason)]
+    others = [entry for entry in message.deaths if (entry.queue, entry.reason) != (queue, reason)]
     message.ClearField("ttl_ms")
     message.ClearField("exchange")
     message.MergeFrom(pb.Message(exchange=exchange))
@@ -44,20 +45,23 @@ def make_dead_letter(
 
 
 def end_delay(content: bytes) -> pb.Message:
-    """Return a stored message without its delay."""
+    """Parse a stored message whose delay is over, and return it with its `delay_ms` field cleared."""
     message = pb.Message.FromString(content)
     message.ClearField("delay_ms")
     return message
 
 
 def _death(message: pb.Message, queue: str, reason: Reason, now_ms: int) -> pb.Death:
-    """Return the new history entry for this queue and reason, which continues an earlier one."""
+    """Build the entry for a message's dead-letter history, for this queue and reason.
+
+    If the history already has such an entry, the new one increments its count.
+    """
     death = pb.Death(address=message.address, copies=visible_copies(message))
     if message.HasField("exchange"):
         death.exchange = message.exchange
     if message.HasField("ttl_ms"):
         death.original_ttl_ms = message.ttl_ms
-    earlier = next((each for each in message.deaths if (each.queue, each.reason) == (queue, reason)), None)
+    earlier = next((entry for entry in message.deaths if (entry.queue, entry.reason) == (queue, reason)), None)
     if earlier and (first := _origin(earlier.first if earlier.HasField("first") else earlier)) != death:
         death.first.CopyFrom(first)
     death.queue = queue
@@ -69,7 +73,10 @@ def _death(message: pb.Message, queue: str, reason: Reason, now_ms: int) -> pb.D
 
 
 def _origin(death: pb.Death) -> pb.Death:
-    """Return only the fields that say how the message had reached the queue."""
+    """Return a copy of a dead-letter history entry with only the message's route and original TTL.
+
+    The queue, reason, count, times and refusals are cleared.
+    """
     origin = pb.Death()
     origin.CopyFrom(death)
     for name in ("queue", "reason", "count", "first_ms", "last_ms", "refused_by"):
@@ -78,10 +85,14 @@ def _origin(death: pb.Death) -> pb.Death:
 
 
 def would_cycle(deaths: Sequence[pb.Death], queue: str) -> bool:
-    """Return whether a dead letter would return to a queue that it left, with no rejection in between."""
+    """Return whether sending a dead letter to `queue` would form a dead-letter cycle.
+
+    That is so if its history (`deaths`) shows that it was dead-lettered from `queue`, and that no consumer rejected it
+    there or since.
+    """
     for index, death in enumerate(deaths):
         if death.queue == queue:
-            return all(each.reason != REJECTED for each in deaths[: index + 1])
+            return all(entry.reason != REJECTED for entry in deaths[: index + 1])
     return False
 
 

@@ -1,4 +1,4 @@
-"""The result of sending a batch of dead letters, as its source sees it."""
+"""The result of forwarding a batch of dead letters, which is reported to the queue that they came from."""
 
 from collections.abc import Callable, Sequence
 
@@ -10,45 +10,60 @@ from forebay.store.queueing.spec import QueueSpec
 
 
 class Forwarded:
-    """The outcome of each letter of a batch. Until the commit, a crash of a target can still make a letter wait."""
+    """The result of sending a batch of dead letters, with one outcome for each of them.
+
+    The outcomes are final only after the commit. If a target queue crashes before then, its dead letters are marked for
+    a retry.
+    """
 
     def __init__(self, outcomes: list[Outcome], problem: str = "", wait: Outcome = Outcome.WAIT_IN_LINE) -> None:
         self.outcomes = outcomes
         self.problem = problem
-        """Reason why letters wait or are set aside; empty if they only wait for a change of the configuration."""
+        """The reason why dead letters of this batch could not be delivered to their targets.
+
+        Such dead letters wait for a retry, or are stored in the queue for undeliverable dead letters. The reason is
+        empty if they only wait for a configuration change.
+        """
         self.confirm = PendingConfirm(0, len(outcomes), 0, self._finish)
         self.listeners: list[Callable[[], None]] = []
-        """Called once the outcomes are final."""
+        """Callbacks that are called once the outcomes are final."""
         self.is_moved = False
-        """Whether the letters leave their source in the move in which they arrive."""
+        """Whether the dead letters leave their source queue in the same atomic commit in which they arrive."""
         self.wait = wait
-        """The outcome of the letters that a target loses."""
+        """The outcome, a kind of retry, to give the dead letters whose target queue crashes before the commit."""
 
     def positions(self, *outcomes: Outcome) -> list[int]:
-        """Return the positions of the letters with one of these outcomes."""
+        """Return the positions in the batch of the dead letters that have one of these outcomes."""
         if not any(outcome in self.outcomes for outcome in outcomes):  # much faster, and the usual case
             return []
         return [at for at, outcome in enumerate(self.outcomes) if outcome in outcomes]
 
     def leaving(self) -> list[int]:
-        """Return the positions of the letters that their source is to remove."""
+        """Return the positions in the batch of the dead letters that their source queue must remove."""
         return [at for at, outcome in enumerate(self.outcomes) if outcome not in STAYING]
 
     def join(self, move: Move) -> bool:
-        """Return whether the source is to remove the letters with this move. No crash can then bring them back."""
+        """Record and return whether the source queue must remove these dead letters as part of `move`.
+
+        `move` is the atomic commit that adds them to their target queues. If it removes them from the source too, a
+        crash cannot leave them in both places.
+        """
         self.is_moved = bool(move.targets) and move.atomic
         return self.is_moved
 
     def note_losses(self) -> None:
-        """Make the letters wait that a target has lost so far."""
+        """If a target queue has lost some of these dead letters in a crash, mark them as waiting for a retry."""
         if self.is_moved or not self.confirm.broken:
             return
         for at in self.confirm.broken:
             self.outcomes[at] = self.wait
-        self.problem = next((each.reason for each in self.confirm.outcomes() if each.reason), self.problem)
+        self.problem = next((run.reason for run in self.confirm.outcomes() if run.reason), self.problem)
 
     def when_final(self, callback: Callable[[], None]) -> None:
-        """Call back once the targets have committed, which may be at once. The source calls this exactly once."""
+        """Call `callback` once the target queues have committed these dead letters, which may be at once.
+
+        The queue that sent them calls this exactly once.
+        """
         self.listeners.append(callback)
         self.confirm.close()
 
@@ -61,4 +76,4 @@ class Forwarded:
 
 
 Forward = Callable[[QueueSpec, Sequence[pb.Message], LetterKind], Forwarded]
-"""Sends dead letters of a queue to their targets."""
+"""Function that sends dead letters of a queue to their targets."""

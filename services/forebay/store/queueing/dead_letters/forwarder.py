@@ -1,4 +1,7 @@
-"""Routes dead letters, asks their targets, and carries out the decision for each letter."""
+"""Sends dead letters to their target queues.
+
+It routes each dead letter, asks the targets whether they accept it, and then delivers it, drops it or has it wait.
+"""
 
 from collections.abc import Callable, Container, Sequence
 
@@ -23,11 +26,14 @@ from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
 
 Targets = list[tuple[str, ...]]
-"""The names of the queues of each letter."""
+"""The names of the target queues, for each dead letter of a batch."""
 
 
 class _Offer:
-    """A batch of letters, the answers of its targets, and the outcomes that follow from them."""
+    """One attempt to put a batch of dead letters into their target queues.
+
+    It records which queues accept each dead letter, and decides its outcome, such as delivery or a retry.
+    """
 
     def __init__(
         self, source: QueueSpec, kind: LetterKind, strategy: Strategy, incoming: IncomingBatch, routed: Shares
@@ -44,23 +50,27 @@ class _Offer:
         self.admitted: Admitted = ()
         self.answers: list[Answers] = []
         self.refusal = ""
-        """The reason of the first target that has refused a letter."""
+        """The reason given by the first target queue that refused a dead letter."""
         self._kind = kind
         self._routed = fanouts(routed, len(letters))
-        self._disposable = {at for at, each in enumerate(letters) if each.held.disposable} if source.delays else ()
+        self._disposable = {at for at, m in enumerate(letters) if m.held.disposable} if source.delays else ()
 
     def ask(self) -> None:
-        """Ask the targets and decide. Letters that wait are withdrawn, and the rest is offered again."""
+        """Ask the target queues whether they accept the dead letters, and decide the outcome of each.
+
+        If a refused dead letter has to wait for a retry, it is withdrawn from all its targets. The targets are then
+        asked again about the remaining ones.
+        """
         while True:
             self.admitted = [(queue, queue.admit(self.incoming, positions)) for queue, positions in self.shares]
-            self.refusal = self.refusal or next((each.reason for _, each in self.admitted if each.refused), "")
+            self.refusal = self.refusal or next((a.reason for _, a in self.admitted if a.refused), "")
             self.decide()
-            if self.strategy.wait not in (self.outcomes[at] for _, each in self.admitted for at in each.refused):
+            if self.strategy.wait not in (self.outcomes[at] for _, a in self.admitted for at in a.refused):
                 return
             self.withdraw_waiting()
 
     def withdraw_waiting(self) -> None:
-        """Offer the letters that wait to no target."""
+        """Take the dead letters that must wait for a retry out of this attempt, so that no target queue gets them."""
         self.shares = [
             (queue, offered)
             for queue, positions in self.shares
@@ -68,7 +78,10 @@ class _Offer:
         ]
 
     def decide(self, passed_on: Container[int] = ()) -> None:
-        """Decide for each letter that does not wait already."""
+        """Decide each dead letter's outcome, such as delivery or a retry, from the target queues' responses.
+
+        Dead letters that are already marked for a retry keep that outcome.
+        """
         targets = fanouts(self.shares, len(self.letters))
         admissions = [(queue.spec, admission) for queue, admission in self.admitted]
         self.answers = collect_answers(
@@ -82,7 +95,10 @@ class _Offer:
             is_behind = outcomes[at] is Outcome.WAIT_IN_LINE
 
     def problem(self) -> str:
-        """Return the reason why letters wait or are set aside, if any do."""
+        """Return why some of these dead letters must wait, or go to the queue for undeliverable dead letters.
+
+        The result is empty if there is no such reason.
+        """
         for outcome in (Outcome.WAIT_FOR_ROUTE, Outcome.SET_ASIDE):
             if not self.refusal and outcome in self.outcomes:
                 return _no_route(self.source, self.letters[self.outcomes.index(outcome)])
@@ -94,16 +110,19 @@ class LetterForwarder:
 
     def __init__(self, router: MessageRouter, now_ms: Callable[[], int]) -> None:
         self.reconfiguring = True
-        """Routes and queues are incomplete, so dead letters wait: they could miss one of their targets."""
+        """Whether a configuration is being applied. Dead letters wait meanwhile, since they could miss a target."""
         self.loading = False
-        """Like `reconfiguring`, while the clients' declarations are being read."""
+        """Whether the queues and exchanges that clients have declared are still being loaded from disk.
+
+        No dead letter is forwarded until then.
+        """
         self.prepare_set_aside: Callable[[str], bool] = lambda _: False
-        """Begins to create a queue in which letters are set aside, and returns whether it is worth waiting for."""
+        """Function that starts creating a queue for undeliverable dead letters, and returns whether to wait for it."""
         self._router = router
         self._now_ms = now_ms
 
     def forward(self, source: QueueSpec, letters: Sequence[pb.Message], kind: LetterKind) -> Forwarded:
-        """Send the letters of a queue, according to its strategy."""
+        """Send a queue's dead letters to their targets, according to its dead-letter strategy."""
         router = self._router
         targets: Targets
         if kind in ("evicted", "abandoned"):
@@ -119,14 +138,17 @@ class LetterForwarder:
         return self._carry_out(source, kind, strategy, letters, targets)
 
     def resend(self, queue: QueueSpec, source: str, letters: Sequence[pb.Message]) -> Forwarded:
-        """Send letters that were set aside in `queue`. Unless it is empty, `source` selects those of one queue."""
-        targets = [self._route_again(each) if source in ("", each.deaths[0].queue) else () for each in letters]
+        """Resend undeliverable dead letters that were kept in `queue`.
+
+        A non-empty `source` selects those from one queue.
+        """
+        targets = [self._route_again(dead) if source in ("", dead.deaths[0].queue) else () for dead in letters]
         return self._carry_out(queue, "resent", Strategy.ANY_TARGET, letters, targets)
 
     def _carry_out(
         self, source: QueueSpec, kind: LetterKind, strategy: Strategy, letters: Sequence[pb.Message], targets: Targets
     ) -> Forwarded:
-        """Decide the outcome of each letter, and put it into the queues that it is to reach now."""
+        """Decide the outcome of each dead letter, and put it into the queues that it should reach now."""
         if self.reconfiguring or self.loading:
             return Forwarded([Outcome.WAIT_IN_LINE] * len(letters))
         incoming = IncomingBatch(Messages.of_store(letters, targets), self._now_ms(), letters=True, due=source.delays)
@@ -161,7 +183,10 @@ class LetterForwarder:
         return forwarded
 
     def _set_aside(self, keeper: QueueProcess, offer: _Offer, forwarded: Forwarded) -> None:
-        """Store the letters that are set aside, with the only queues that may still get each, if others have it."""
+        """Store undeliverable dead letters in the queue `keeper`.
+
+        If only some targets took a message, record the queues that still need it.
+        """
         positions = forwarded.positions(Outcome.SET_ASIDE)
         copies = [pb.Message()] * len(offer.letters)  # Empty messages keep the positions of the batch.
         for at in positions:

@@ -26,9 +26,9 @@ from forebay.util.qualified_names import qualify, split
 log = structlog.stdlib.get_logger(__name__)
 
 MAX_IN_FLIGHT = 16
-"""Batches in flight at once; more could fill the memory."""
+"""Maximum number of dead-letter batches in flight at once; more could fill the memory."""
 MAX_PER_TURN = 2000
-"""Letters that are handled before the queue's other work continues."""
+"""Maximum number of dead letters handled before the queue's other work continues."""
 WARNING_RATE = LogRate(1, 60.0)
 DELETIONS: Mapping[Reason, str] = {
     deaths.DELIVERY_LIMIT: "messages are deleted at their delivery limit",
@@ -40,7 +40,10 @@ KEEP_DELETED = "to keep them, give the queue a deadLetter target or the argument
 
 
 class DeadLetterPublisher:
-    """Publishes one queue's dead letters. `guarded` runs callbacks so that an error crashes only that queue."""
+    """Forwards one queue's dead letters to their target queues.
+
+    Its callbacks run through the function `guarded`, so that an exception crashes only this queue.
+    """
 
     def __init__(
         self,
@@ -54,7 +57,11 @@ class DeadLetterPublisher:
         on_waiting: Callable[[Span], None],
         deletion_logs: Mapping[Reason, NoticeLog],
     ) -> None:
-        """`on_expired` receives expired messages just before they are removed, and `on_waiting` letters that wait."""
+        """Create the dead-letter publisher of one queue.
+
+        `on_expired` is called with expired messages just before they are removed. `on_waiting` is called with dead
+        letters that cannot be forwarded yet.
+        """
         self.problem = ""
         """Reason why dead letters are blocked; empty if they are not."""
         self._core = core
@@ -65,15 +72,19 @@ class DeadLetterPublisher:
         self._rejections = StoredRejections(core)
         self._waiting = WaitingLetters(core, topology, self._rejections, on_waiting)
         self.unrouted = self._waiting.unrouted
-        """Letters without a target, which count towards the queue's length limits."""
+        """The waiting dead letters that have no target queue. They count toward this queue's length limits."""
         self._had_own_target = core.spec.has_own_dead_letter_target
-        """Whether the target came from the queue's own definition. A policy can be outranked by accident."""
+        """Whether the queue's dead-letter target came from its own definition, rather than from a policy.
+
+        If so, removing the target is deliberate, and the waiting dead letters may be dropped. A policy's target can
+        disappear by accident, when another policy takes precedence.
+        """
         self._in_flight = self._in_flight_bytes = 0
         self._deletion_logs = deletion_logs
         self._warnings: dict[str, ThrottledLog] = {}
 
     async def recover(self) -> None:
-        """Take up the rejections that were waiting when the queue stopped."""
+        """At the queue's start, find the messages that awaited dead-lettering, and queue them again."""
         self._rejections.restore_waiting()
         async for run, reason in self._rejections.recover():
             if reason == deaths.EXPIRED:
@@ -83,7 +94,11 @@ class DeadLetterPublisher:
             self._waiting.add_recovered(LetterBatch(span, cause) for span in _parts(run))
 
     def discard(self, runs: Sequence[Run], reason: Reason, rejection: Rejection | None = None) -> None:
-        """Dead-letter held messages, or remove them if the queue has no dead-letter address."""
+        """Dead-letter messages that were taken from the queue, or remove them if it has no dead-letter target.
+
+        Even without a target, messages that may already have awaited dead-lettering remain dead letters, unless
+        `reason` is a rejection.
+        """
         core = self._core
         if not core.spec.has_dead_letter_target:
             runs, unwanted = self._rejections.split_waiting(runs) if reason != deaths.REJECTED else ((), runs)
@@ -102,9 +117,10 @@ class DeadLetterPublisher:
             core.wait(rejection)
 
     def forward_refused(self, contents: Sequence[bytes], done: Callable[[Set[int]], None]) -> Set[int]:
-        """Dead-letter messages that never entered the queue, and return the positions of those that no target took.
+        """Dead-letter new messages that the queue has refused because of its length limit.
 
-        `done` gets the positions of all that failed, once the others are committed.
+        Return the positions in `contents` of the messages that no target accepted. Once the rest are committed, `done`
+        is called with the positions of all that have failed by then.
         """
         spec = self._core.spec
         if spec.has_dead_letter_target:
@@ -121,12 +137,12 @@ class DeadLetterPublisher:
 
     @property
     def busy(self) -> bool:
-        """Whether enough dead letters are in memory, so that no more should be read from disk."""
+        """Whether so many dead letters wait in memory to be sent that no more should be read from disk."""
         return len(self._waiting.head) >= MAX_IN_FLIGHT and self._waiting.has_next
 
     @property
     def memory_bytes(self) -> int:
-        """Estimated memory of the parked letters."""
+        """Estimated memory for tracking the waiting dead letters that are kept only on disk."""
         return self._waiting.memory_bytes
 
     def retry_in(self) -> float | None:
@@ -134,7 +150,7 @@ class DeadLetterPublisher:
         return self._waiting.retry_in() if self._core.dead_lettering else None
 
     def retry_now(self) -> None:
-        """Skip the rest of the back-off."""
+        """Retry the waiting dead letters now, without waiting for their back-off to end."""
         self._waiting.hurry()
         self._core.wake()
 
@@ -143,12 +159,19 @@ class DeadLetterPublisher:
         return await self._waiting.purge(self._release)
 
     async def evict_unrouted(self, count: int, size_bytes: int) -> bool:
-        """Have the oldest letters without a target set aside, to free both amounts. Returns whether any have moved."""
+        """Schedule the oldest dead letters that have no target to move to the queue for undeliverable dead letters.
+
+        `count` and `size_bytes` say how much room to make in this queue. If the dead letters may have gained a target,
+        they are retried instead. Returns whether any were scheduled for either purpose.
+        """
         return await self._waiting.evict(count, size_bytes)
 
     # Sending
     async def send(self) -> None:
-        """Forward the letters that are in line, until the line pauses or one turn is over."""
+        """Forward the queue's waiting dead letters to their targets, in order.
+
+        Stop if sending has to pause, or after `MAX_PER_TURN` of them, so that the queue's other work can continue.
+        """
         waiting = self._waiting
         waiting.resume()
         sent = 0
@@ -205,7 +228,11 @@ class DeadLetterPublisher:
         forwarded.when_final(lambda: self._guarded(lambda: self._finish(batch, leaving, size, forwarded)))
 
     def _finish(self, batch: LetterBatch, sent: Mapping[int, int], size: int, forwarded: Forwarded) -> None:
-        """Complete a batch. `sent` has the sequence numbers of the letters that were in flight, by position."""
+        """Remove a sent batch of dead letters from their source queue, once their outcomes are final.
+
+        Dead letters that a target queue lost in a crash are kept for a retry instead. `sent` maps positions in the
+        batch to the messages' sequence numbers.
+        """
         self._in_flight -= 1
         self._in_flight_bytes -= size
         self._count(forwarded)
@@ -243,7 +270,7 @@ class DeadLetterPublisher:
     def _keep(
         self, outcome: Outcome, batches: Sequence[LetterBatch], problem: str, letters: Sequence[pb.Message] = ()
     ) -> None:
-        """Put letters into the list for their outcome, and report the problem."""
+        """Keep dead letters for a retry, in the waiting list that matches their outcome, and report the problem."""
         if outcome is Outcome.WAIT_FOR_ROUTE:
             self._waiting.wait_for_route(batches, letters)
         elif outcome is Outcome.WAIT_FOR_ROOM:

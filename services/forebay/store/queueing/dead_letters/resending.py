@@ -1,4 +1,4 @@
-"""Takes letters out of a queue in which they were set aside. Those that still find no target return to its end."""
+"""Resends messages from a queue of undeliverable dead letters. Those that still find no target return to its end."""
 
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
@@ -14,13 +14,16 @@ from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.queueing.queue_moves import QueueMoves
 
 Resend = Callable[[Sequence[pb.Message]], Forwarded]
-"""Like `Forward`."""
+"""Type of a function that tries again to send undeliverable dead letters to their target queues."""
 
 
 async def resend(
     core: QueueCore, moves: QueueMoves, guarded: Callable[[Callable[[], None]], None], count: int, send: Resend
 ) -> pb.ResendResponse:
-    """Move up to `count` leading letters. The move is completed even if the caller is cancelled."""
+    """Resend up to `count` messages from the head of a queue of undeliverable dead letters.
+
+    It completes even if the caller is cancelled.
+    """
     while core.backing.cold:
         await core.backing.warm()
     runs = core.backing.fetch(count, BATCH_BYTES, counted=False)

@@ -1,7 +1,8 @@
-"""Tells when dead letters without a target may have got one, without reading them.
+"""Detects when dead letters that had no target queue may have become routable.
 
-If the route depends on headers, or there are too many routing keys to check one by one, any change of the bindings
-makes the queue read all such letters again.
+It remembers their routing keys, so that the messages need not be read from disk for the check. That does not work if
+routing depends on headers, or if there are too many keys. Any change of the bindings then makes the queue read all of
+these dead letters again, unless their exchanges cannot route any message.
 """
 
 from collections.abc import Callable
@@ -11,23 +12,35 @@ from forebay.protocols.copy_keys import copies_of
 from forebay.store.queueing.publishing.topology import TOPIC_EXCHANGE, Topology
 
 MAX_PROBES = 64
-"""Routing keys that are checked one by one."""
+"""Maximum number of routing keys of unroutable dead letters that are remembered and checked for a route."""
 QUIET_SECONDS = 1.0
-"""Least interval between checks of an idle queue, however often the topology changes."""
+"""Minimum seconds between checks of whether a queue's unroutable dead letters now have a route.
+
+It limits the work of an idle queue if exchanges or bindings change often.
+"""
 SCAN_SECONDS = 0.001
-"""Pause per letter after all of them were read on a mere chance. It keeps that work to a few percent of the time."""
+"""Seconds of pause, per unroutable dead letter, between two scans that read them all to look for a route.
+
+The pause grows with their number, which keeps the scans to a few percent of the time.
+"""
 
 
 class RouteWatch:
-    """Watches the routes of one queue's dead letters. It sets no timer while the topology stays the same."""
+    """Detects when a queue's dead letters that have no target queue may have gained one.
+
+    It needs no timer as long as no queue, exchange or binding changes.
+    """
 
     def __init__(self, topology: Topology, wake: Callable[[], None]) -> None:
         self._topology = topology
         self._wake = wake
         self._probes: dict[tuple[str, str], tuple[str, ...]] = {}
-        """The routes, by exchange and routing key, that have proved useless."""
+        """The target queues that each (exchange, routing key) had when its dead letters were undeliverable.
+
+        A different result later means that they may now be deliverable.
+        """
         self._uncertain: set[str] = set()
-        """The exchanges of the letters that have no probe."""
+        """The exchanges of the unroutable dead letters whose routing keys alone cannot reveal a new route."""
         self._changed = False
         self._has_chance = False
         self._check_at = 0.0
@@ -35,7 +48,7 @@ class RouteWatch:
         topology.watch(self._on_change)
 
     def add(self, letter: pb.Message) -> None:
-        """Note a letter that has no route now."""
+        """Remember the exchange and routing keys of an unroutable dead letter, to detect when it gets a route."""
         origin = letter.exchange if letter.HasField("exchange") else TOPIC_EXCHANGE
         for exchange in letter.held.exchanges or (origin,):
             if copies_of(letter):  # A route may need several of its keys.
@@ -50,17 +63,26 @@ class RouteWatch:
 
     @property
     def due_at(self) -> float | None:
-        """The monotonic time at which to call `should_retry`, or None if there is no need."""
+        """The monotonic time at which to check whether undeliverable dead letters now have a route.
+
+        It is None if no check is needed. The check is `should_retry`.
+        """
         if self._changed:
             return self._check_at
         return self._scan_at if self._has_chance else None
 
     def hurry(self) -> None:
-        """End the pause between checks."""
+        """Let `should_retry` check at once whether unroutable dead letters have gained a target queue.
+
+        Checks are otherwise at least `QUIET_SECONDS` apart.
+        """
         self._check_at = 0.0
 
     def should_retry(self, now: float, letters: int) -> bool:
-        """Return whether the letters are worth sending again, in which case they are forgotten."""
+        """Return whether the queue's unroutable dead letters may have a target queue now.
+
+        If so, stop watching their routes. The caller must pass any that are still unroutable to `add` again.
+        """
         found = False
         if self._changed and now >= self._check_at:
             self._changed = False

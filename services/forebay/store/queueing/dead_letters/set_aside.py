@@ -1,4 +1,4 @@
-"""Decides in which queue dead letters are set aside, and where they go when they are resent. No I/O."""
+"""Decides which queue keeps undeliverable dead letters, and where they go when they are resent. No I/O."""
 
 from collections.abc import Sequence
 
@@ -9,20 +9,26 @@ from forebay.store.queueing.spec import QueueSpec
 from forebay.util.qualified_names import qualify, split
 
 SET_ASIDE = "amq.set-aside"
-"""The queue of each virtual host that keeps letters for an administrator, as long as the host has space."""
+"""Name of each virtual host's queue for dead letters that no target took. It keeps them while there is space."""
 KEPT = "amq.set-aside.kept"
-"""The same for letters that were to wait until a target takes them. It drops none."""
+"""Name of each virtual host's queue for undeliverable dead letters that must not be lost. It drops none."""
 NO_EXCHANGE = "amq.none"
-"""Nobody can create it. The letters of a queue that has lost its target are addressed to it."""
+"""Name of an exchange that can never exist, so that messages sent to it are unroutable.
+
+A queue that no longer has a dead-letter target addresses its remaining dead letters to this exchange.
+"""
 
 
 def is_set_aside_queue(name: str) -> bool:
-    """Return whether a qualified name is reserved for letters that are set aside."""
+    """Return whether a name, qualified by its virtual host, is reserved for a queue of undeliverable dead letters."""
     return split(name)[1] in (SET_ASIDE, KEPT)
 
 
 def queue_for(source: QueueSpec, *, refused: bool) -> str:
-    """Return the queue in which letters are set aside. `refused` says whether a target has refused any."""
+    """Return the queue that keeps the undeliverable dead letters of `source`.
+
+    `refused` says whether a target has refused any of them.
+    """
     if source.sets_aside:
         return source.name
     was_to_wait = source.retains_dead_letters or source.rules.keeps_set_aside_letters
@@ -33,7 +39,10 @@ def queue_for(source: QueueSpec, *, refused: bool) -> str:
 
 
 def with_refusals(letter: pb.Message, queues: Sequence[str]) -> pb.Message:
-    """Return a letter as it is set aside."""
+    """Return a copy of a dead letter that records `queues` as the target queues that refused it.
+
+    The names go into the newest entry of its dead-letter history. If `queues` is empty, return the original.
+    """
     if not queues:
         return letter
     copy = pb.Message()
@@ -43,7 +52,7 @@ def with_refusals(letter: pb.Message, queues: Sequence[str]) -> pb.Message:
 
 
 def readdress(letter: pb.Message, source: QueueSpec) -> None:
-    """Address a letter to the present target of the queue that it came from."""
+    """Set a dead letter's exchange and routing key from the current settings of `source`, its original queue."""
     copies = copies_of(letter) if source.dead_letter_key is None else ()
     letter.ClearField("exchange")
     if not source.has_dead_letter_address:

@@ -1,10 +1,17 @@
-"""Keeps messages whose dead letters have to wait from being delivered again or dropped after a restart.
+"""Records on disk which messages are waiting to be dead-lettered, so that a restart does not forget it.
 
-A rejected message gets the highest delivery count, and a mark of its level says how far to look for them. The others
-expire or overflow again, and another mark says how far they are dead letters even if the queue has lost its target.
+Without the record, such a message could be delivered again or dropped after a restart.
 
-With an ordering key, later messages of the key are delivered meanwhile, so a letter must not return even if the
-queue's limits have been raised. Those that a limit has discarded are therefore recorded too, each with its own count.
+A rejected message is flagged by setting its delivery count to the highest possible value. A counter for each priority
+level stores up to which sequence number a restart must search for flagged messages.
+
+Messages that have expired or exceeded a limit normally need no flag, because the same happens to them again after a
+restart. A second counter stores up to which sequence number they remain dead letters, even if the queue no longer has a
+dead-letter target.
+
+In a queue with an ordering key, later messages with the same key are delivered while a dead letter waits. The message
+must therefore not return, even if the queue's limits are raised. So these queues also flag the messages that exceeded a
+limit, with a different delivery count for each reason.
 """
 
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
@@ -25,31 +32,52 @@ MARKS = {
     MAXLEN: NOT_A_GAP + b"overflowed:",
     DELIVERY_LIMIT: NOT_A_GAP + b"exhausted:",
 }
-"""Each is followed by one byte, the priority. The value is the sequence number after the last such message."""
-COUNTS = {REJECTED: MAX_DELIVERIES, MAXLEN: MAX_DELIVERIES - 1, DELIVERY_LIMIT: MAX_DELIVERIES - 2}
-"""The delivery count that stands for each reason, in a message below the value of its mark."""
-WAITING_MARK = NOT_A_GAP + b"waiting:"
-"""Like `MARKS`, for dead letters with any reason."""
-MAX_PASSED = 50_000
-"""Other messages that a start holds in memory to get at them. Those behind even more are delivered again.
+"""For each dead-letter reason, the name prefix of the counters that locate the waiting dead letters.
 
-It does not apply with an ordering key, where the memory budget has already bounded the messages before a letter.
+The counters are stored in the queue's index, with one byte for the priority after the prefix. Each value is the
+sequence number after the last message that awaits dead-lettering for that reason.
+"""
+COUNTS = {REJECTED: MAX_DELIVERIES, MAXLEN: MAX_DELIVERIES - 1, DELIVERY_LIMIT: MAX_DELIVERIES - 2}
+"""For each dead-letter reason, the special delivery count that flags a message as awaiting dead-lettering.
+
+The count is a flag only if the message's sequence number is below the bound stored for that reason; see `MARKS`.
+"""
+WAITING_MARK = NOT_A_GAP + b"waiting:"
+"""Name prefix of the counters in the queue's index that locate messages awaiting dead-lettering.
+
+Each priority level has one counter. Its value is the sequence number after the last such message.
+"""
+MAX_PASSED = 50_000
+"""Maximum number of ordinary messages that a starting queue skips to find its waiting dead letters.
+
+The skipped messages take memory during the search. A dead letter that lies further back is not found, and is delivered
+again as an ordinary message.
+
+Queues with an ordering key have no such maximum. There, the memory budget has already limited the number of messages
+that can precede a dead letter.
 """
 
 
 class StoredRejections:
-    """The record of one queue."""
+    """Durably records which of one queue's messages are waiting dead letters."""
 
     __slots__ = ("_bounds", "_core", "_waiting")
 
     def __init__(self, core: QueueCore) -> None:
         self._core = core
         self._bounds: dict[bytes, int] = {}
-        """By the name of their mark."""
+        """Upper bounds on the sequence numbers of the dead letters whose reason is recorded on disk.
+
+        There is one bound for each reason and priority level. The key is the name under which the queue's index stores
+        it.
+        """
         self._waiting: dict[int, int] = {}
 
     def add_waiting(self, span: Span) -> None:
-        """Record that held messages are dead letters."""
+        """Record on disk that these messages are waiting to be dead-lettered, so that a restart can find them.
+
+        Nothing is recorded for a non-durable queue or for the queue of delayed messages.
+        """
         core = self._core
         if core.spec.durable and not core.spec.delays and span.first + span.count > self._waiting.get(span.level, 0):
             self._waiting[span.level] = span.first + span.count
@@ -57,12 +85,19 @@ class StoredRejections:
             core.request_lazy_commit()
 
     def restore_waiting(self) -> None:
-        """Read what `add_waiting` has recorded."""
+        """Load from the queue's index which messages were waiting to be dead-lettered before a restart.
+
+        For each priority level, the index has the sequence number that follows the last such message.
+        """
         marks = self._core.backing.marks().items()
         self._waiting = {name[-1]: bound for name, bound in marks if name[:-1] == WAITING_MARK}
 
     def split_waiting(self, runs: Sequence[Run]) -> tuple[Sequence[Run], Sequence[Run]]:
-        """Divide messages into those that may have been dead letters before, and the others."""
+        """Split messages in two: those that may have been waiting to be dead-lettered earlier, and the rest.
+
+        For each priority level, `add_waiting` records only the highest sequence number that has had to wait. The first
+        group has the messages up to that number, so it can include messages that did not wait.
+        """
         if not self._waiting:
             return (), runs
         cuts = [(run, max(0, min(len(run), self._waiting.get(run.level, 0) - run.first))) for run in runs]
@@ -70,7 +105,10 @@ class StoredRejections:
         return earlier, [run.part(at, len(run)) for run, at in cuts if at < len(run)]
 
     def add(self, span: Span, reason: Reason) -> None:
-        """Record the reason of held messages whose letters wait, if they must never be delivered again."""
+        """Record on disk why these messages became dead letters, so that a restart does not deliver them again.
+
+        This is done for rejected messages, and for some other reasons if the queue has an ordering key.
+        """
         core = self._core
         is_needed = reason == REJECTED or (reason in MARKS and core.spec.ordering_key)
         if not (is_needed and core.spec.durable and get_levels(core.backing)):
@@ -86,14 +124,18 @@ class StoredRejections:
             core.request_lazy_commit()
 
     def clear(self) -> None:
-        """Note that no dead letter waits any more."""
+        """Delete the on-disk notes of which messages await dead-lettering. Call it when none is waiting any more."""
         while self._bounds:
             self._core.backing.mark(self._bounds.popitem()[0], REMOVED)
         while self._waiting:
             self._core.backing.mark(WAITING_MARK + bytes([self._waiting.popitem()[0]]), REMOVED)
 
     async def recover(self) -> AsyncIterator[tuple[Run, Reason]]:
-        """Hold and yield the recorded messages of a queue that is starting, and the expired ones between them."""
+        """Find the messages that were awaiting dead-lettering before the queue restarted.
+
+        They are taken out of the queue, and yielded with their dead-letter reasons. So are any expired messages that
+        the search passes.
+        """
         marks = self._core.backing.marks()
         max_passed = inf if self._core.spec.ordering_key else MAX_PASSED
         for priority, level in enumerate(get_levels(self._core.backing)):

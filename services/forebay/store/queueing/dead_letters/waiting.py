@@ -1,4 +1,7 @@
-"""Keeps the dead letters of one queue until it is their turn to be sent. The package has a diagram of the states."""
+"""Keeps one queue's dead letters until they can be sent to their targets.
+
+The docstring of the `dead_letters` package has a diagram of their states.
+"""
 
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
@@ -19,25 +22,34 @@ LINE_BACKOFF = BackoffSettings(first=0.02, max_delay=1.0, jitter=0)
 REFUSED_BACKOFF = BackoffSettings(first=0.02, max_delay=30.0, jitter=0)
 RETRIED_TOGETHER = 1000
 TURN_SECONDS = 1.0
-"""More refused letters than `RETRIED_TOGETHER` take turns at this interval."""
+"""Seconds between two groups of retries of refused dead letters.
+
+If more than `RETRIED_TOGETHER` dead letters are due for a retry, they are sent in several groups.
+"""
 MAX_LOADED = 4000
-"""Letters that are read at once to be evicted or purged."""
+"""Maximum number of dead letters that are read at once to be evicted or purged."""
 _RANDOM = Random()  # noqa: S311 - for jitter
 
 
 class WaitingLetters:
-    """The letters of one queue that are in line, refused or unrouted.
+    """The dead letters of one queue that have not been forwarded yet, in three lists.
 
-    The line begins with `head`, in memory, and continues on disk. The other letters are only on disk.
+    The first list is a FIFO of dead letters to be sent. Its front (`head`) is in memory, and the rest is only on disk.
+    The other two lists have the dead letters that a target has refused and those that have no route. Both are kept only
+    on disk.
     """
 
     def __init__(
         self, core: QueueCore, topology: Topology, rejections: StoredRejections, on_recorded: Callable[[Span], None]
     ) -> None:
-        """`on_recorded` receives letters that have to wait, once a restart would no longer deliver them."""
+        """Create the empty lists of one queue's dead letters that wait to be forwarded.
+
+        `on_recorded` is called with dead letters that have to wait. By then, a restart would no longer deliver them to
+        consumers.
+        """
         self.head: deque[LetterBatch] = deque()
         self.unrouted = ParkedLetters(core)
-        """They count towards the queue's length limits."""
+        """The waiting dead letters that have no target queue. They count toward this queue's length limits."""
         self._tail = ParkedLetters(core)
         self._refused = ParkedLetters(core)
         self._core = core
@@ -64,27 +76,31 @@ class WaitingLetters:
 
     @property
     def is_empty(self) -> bool:
-        """Whether no letter waits."""
-        return not (self.head or self._core.parked or any(each.count for each in self._parked))
+        """Whether no dead letter waits."""
+        return not (self.head or self._core.parked or any(part.count for part in self._parked))
 
     @property
     def has_next(self) -> bool:
-        """Whether a letter is in line, and the line is not paused."""
+        """Whether a dead letter is waiting to be sent, and sending is not paused."""
         return bool(self.head or self._tail.count) and not self._paused_until
 
     @property
     def memory_bytes(self) -> int:
-        """Estimated memory of the parked letters."""
-        return sum(each.memory_bytes for each in self._parked) if self._core.parked else 0
+        """Estimated memory for tracking the waiting dead letters that are kept only on disk."""
+        return sum(part.memory_bytes for part in self._parked) if self._core.parked else 0
 
     @property
     def is_suspended(self) -> bool:
-        """Whether the users that named the target have lost access to it. Letters then count as having none."""
+        """Whether the queue's dead-letter route is suspended for lack of permission.
+
+        That happens when the users who declared the queue lose access to its dead-letter exchange. Dead letters then
+        count as having no target queue.
+        """
         return self._topology.is_forwarding_suspended(self._core.spec.name, from_exchange=False)
 
     # Entering a state
     def add(self, batches: Sequence[LetterBatch]) -> None:
-        """Put new letters at the end of the line."""
+        """Append new dead letters to those that wait to be sent."""
         overtakes = self._core.spec.delays and not self._paused_until  # Due messages do not wait for retries.
         if (self._tail.count or self._is_loading) and not overtakes:
             self._park(self._tail, batches)
@@ -92,30 +108,33 @@ class WaitingLetters:
             self.head += batches
 
     def add_recovered(self, batches: Iterable[LetterBatch]) -> None:
-        """Put letters that were waiting when the queue stopped at the end of the line."""
+        """After a restart, add the dead letters that were recovered from disk to the end of the send list."""
         self._tail.extend(batches)
 
     def wait_in_line(self, batches: Sequence[LetterBatch]) -> None:
-        """Put letters back at the front of the line, and pause it."""
+        """Put dead letters back at the front of those that wait to be sent, and pause sending."""
         self._record(batches)
         self.head.extendleft(reversed(batches))
         self._paused_until = self._core.clock.monotonic() + self._line_backoff.fail()
 
     def wait_for_room(self, batches: Sequence[LetterBatch]) -> None:
-        """Keep letters that a target has refused, without holding up the others."""
+        """Keep dead letters that a target queue has refused, and retry them after a back-off.
+
+        Later dead letters may be sent in the meantime.
+        """
         if not self._refused.count:
             self._refused_until = self._core.clock.monotonic() + self._refused_backoff.fail()
         self._park(self._refused, batches)
 
     def wait_for_route(self, batches: Sequence[LetterBatch], letters: Iterable[pb.Message]) -> None:
-        """Keep letters that have no target, until one of their routes changes."""
+        """Keep dead letters that match no target queue, until a change of the routing may give them one."""
         self._watch = self._watch or RouteWatch(self._topology, self._core.wake)
         for letter in letters:
             self._watch.add(letter)
         self._park(self.unrouted, batches)
 
     def defer_rejections(self) -> None:
-        """Tell the consumers that wait for letters in the line not to."""
+        """Tell the consumers that rejected these messages that dead-lettering them has to wait."""
         self._tail.defer_rejections()
         for batch in self.head:
             batch.cause.defer()
@@ -132,7 +151,7 @@ class WaitingLetters:
 
     # Moving the line
     async def load(self) -> None:
-        """Move the next letters of the line from the disk to its head."""
+        """Load the next dead letters that wait to be sent from disk into memory."""
         self._is_loading = True
         try:
             loaded = await self._tail.load()
@@ -141,20 +160,31 @@ class WaitingLetters:
         self.head += loaded
 
     def unload_if_paused(self) -> None:
-        """Free the memory of a paused line, except for the batch that will be tried again."""
+        """If sending is paused, keep the waiting dead letters only on disk, except for the batch to be retried.
+
+        Batches that must leave the queue because of its length limit also stay in memory.
+        """
         if self._paused_until and len(self.head) > 1:
             self._unload(keep=1)
 
     def _unload(self, keep: int) -> None:
-        """Park the head, except for `keep` batches and the evicted ones, which the disk would not tell apart."""
+        """Page out the dead letters that wait in memory, except for the first `keep` batches.
+
+        Batches that must leave the queue because of its length limit also stay in memory, since their `evicted` flag is
+        not stored on disk.
+        """
         batches = list(self.head)
-        self.head = deque(batches[:keep] + [each for each in batches[keep:] if each.evicted])
+        self.head = deque(batches[:keep] + [batch for batch in batches[keep:] if batch.evicted])
         parked = ParkedLetters(self._core)
-        self._park(parked, [each for each in batches[keep:] if not each.evicted])
+        self._park(parked, [batch for batch in batches[keep:] if not batch.evicted])
         self._tail.prepend(parked)
 
     async def evict(self, count: int, size_bytes: int) -> bool:
-        """Put the oldest unrouted letters first in line, to free both amounts. Returns whether any have moved."""
+        """Schedule the oldest dead letters that have no target queue to leave this queue next.
+
+        The aim is to free `count` messages and `size_bytes` bytes under the queue's length limits. If the dead letters
+        may have gained a target, they are retried instead. Return whether any were scheduled for either purpose.
+        """
         if self.resume_unrouted(urgent=True):
             return True
         if any(batch.evicted for batch in self.head):
@@ -177,12 +207,12 @@ class WaitingLetters:
         return True
 
     async def purge(self, release: Callable[[Sequence[LetterBatch]], None]) -> int:
-        """Hand all letters to `release`, and return their number."""
+        """Pass all waiting dead letters to `release`, and return their number."""
         batches = list(self.head)
         self.head.clear()
         parked = ParkedLetters(self._core)
-        for each in self._parked:
-            parked.prepend(each)
+        for part in self._parked:
+            parked.prepend(part)
         count = parked.count + sum(batch.span.count for batch in batches)
         release(batches)
         try:
@@ -194,7 +224,7 @@ class WaitingLetters:
 
     # Retrying
     def resume(self) -> None:
-        """End the pause of the line, and put the other letters back in line, as far as their time has come."""
+        """Queue the dead letters whose retry is due for sending again, and end the pause in sending if it is over."""
         now = self._core.clock.monotonic()
         if now >= self._paused_until:
             self._paused_until = 0.0
@@ -204,7 +234,10 @@ class WaitingLetters:
         self.resume_unrouted(urgent=False)
 
     def resume_unrouted(self, *, urgent: bool) -> bool:
-        """Put the unrouted letters first in line if they may have a target now, and return whether so."""
+        """Retry the dead letters that had no target queue, if the routing has changed so that they may have one.
+
+        They go to the front of the send list. Return whether they are retried.
+        """
         target = self._present_target()
         redirected = self._target != target
         self._target = target
@@ -223,7 +256,7 @@ class WaitingLetters:
         return self._core.spec.dead_letter_target, self._core.spec.retains_dead_letters, self.is_suspended
 
     def retry_in(self) -> float | None:
-        """Return the seconds until `resume` has something to do, or None if nothing is scheduled."""
+        """Return the seconds until the next retry of waiting dead letters, or None if none is scheduled."""
         times = (
             self._paused_until or None,
             self._refused_until if self._refused.count else None,
@@ -233,15 +266,18 @@ class WaitingLetters:
         return None if due is None else max(0.0, due - self._core.clock.monotonic())
 
     def hurry(self) -> None:
-        """Skip the rest of each delay."""
+        """Skip the rest of every back-off, so that the waiting dead letters are retried now.
+
+        Those without a target queue are still retried only if the routing may have given them one; see `RouteWatch`.
+        """
         self._paused_until = self._refused_until = 0.0
         if self._watch:
             self._watch.hurry()
 
     def note_progress(self) -> None:
-        """Begin the next pause of the line with the shortest delay."""
+        """Reset the back-off for sending dead letters, so that the next pause is the shortest."""
         self._line_backoff.reset()
 
     def note_unblocked(self) -> None:
-        """Begin the next wait for room with the shortest delay."""
+        """Reset the back-off for refused dead letters, so that their next wait is the shortest."""
         self._refused_backoff.reset()

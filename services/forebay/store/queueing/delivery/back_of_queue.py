@@ -1,4 +1,4 @@
-"""Lets requeued messages wait behind the ready ones, without storing them again. No I/O."""
+"""Puts requeued messages at the back of their queue, without writing them to disk again. No I/O."""
 
 from collections import deque
 
@@ -6,7 +6,10 @@ from forebay.store.backing.run import Run, Span
 
 
 class BackOfQueue:
-    """Held messages, each of which returns to the front once those that were ahead of it have been delivered."""
+    """Requeued messages that wait behind the ready ones.
+
+    Each returns to the front of the queue once the messages ahead of it have been delivered.
+    """
 
     __slots__ = ("_waiting", "count", "size_bytes")
 
@@ -14,10 +17,18 @@ class BackOfQueue:
         self.count = 0
         self.size_bytes = 0
         self._waiting: deque[tuple[int, Span, int]] | None = None
-        """The queue's number of deliveries at which messages are due, the messages, and their bytes."""
+        """The batches of requeued messages that wait at the back of the queue, oldest first.
+
+        Each entry has a due count, the batch's sequence range, and its size in bytes. The batch returns to the front
+        when the queue's total number of deliveries reaches the due count.
+        """
 
     def add(self, run: Run, delivered: int, ready: int) -> None:
-        """Put messages behind all others. `delivered` counts the queue's deliveries so far."""
+        """Put requeued messages at the back of the queue, behind all that are ready or were requeued earlier.
+
+        `ready` is the number of ready messages ahead of them. `delivered` is the number of deliveries that the queue
+        has made so far.
+        """
         if self._waiting is None:
             self._waiting = deque()
         self._waiting.append((delivered + ready + self.count, run.span, run.size_bytes))
@@ -25,11 +36,17 @@ class BackOfQueue:
         self.size_bytes += run.size_bytes
 
     def ahead(self, delivered: int) -> int:
-        """Return how many deliveries precede the first waiting message."""
+        """Return how many more deliveries must happen before the first requeued message is due again.
+
+        `delivered` is the number of deliveries that the queue has made so far.
+        """
         return self._waiting[0][0] - delivered if self._waiting else 0
 
     def take(self, delivered: float) -> list[Span]:
-        """Remove and return the messages that are due after this many deliveries."""
+        """Remove and return the requeued messages that have now reached the front of the queue.
+
+        `delivered` is the number of deliveries that the queue has made so far.
+        """
         due = []
         while self._waiting and self._waiting[0][0] <= delivered:
             _, span, size = self._waiting.popleft()

@@ -1,9 +1,12 @@
-"""Keeps the retries of consumers with `backoff` from taking the turns of later messages. No I/O.
+"""Keeps the retries of failing messages from starving a queue's other messages. No I/O.
 
-- After a retry has failed, the ready messages are served for as long as that retry took. Otherwise slow failures,
-  which return to the front, would take all of the consumers' time.
-- A message whose consumer ends is delivered again at once `SPARED_ENDS` times, so that a restart keeps the order.
-  After that it is delayed, because it may be what ends them.
+It applies to consumers that have set `backoff`:
+
+- After a retry has failed, further retries pause for as long as that retry took, and other messages are delivered.
+  Retries go to the front of the queue, so messages that fail slowly would otherwise take all of the consumers' time.
+- If a consumer disconnects while it has a message, the message is redelivered at once for the first `SPARED_ENDS`
+  times. Restarting a consumer therefore keeps the message order. After that, the message is delayed, because it may be
+  what crashes the consumers.
 """
 
 from math import inf
@@ -11,34 +14,52 @@ from math import inf
 from forebay.store.backing.run import Span
 
 FIRST_SECONDS, MAX_SECONDS = 1.0, 300.0
-"""The delay doubles with each delivery, from the first to the maximum."""
+"""The first and the maximum retry delay in seconds. The delay doubles with each failed delivery."""
 MAX_DOUBLINGS = 32
 SPARED_ENDS = 2
-"""Deliveries of a message that may end with their consumer before it is delayed. A restart then keeps the order."""
+"""Number of times that a message is redelivered without delay after its consumer has disconnected.
+
+This keeps the message order when a consumer merely restarts. Later redeliveries are delayed.
+"""
 MAX_SUSPECTS = 1000
 
 
 def backoff_seconds(earlier_failures: int) -> float:
-    """Return the delay after a failed delivery."""
+    """Return the seconds to wait before a failed message is redelivered.
+
+    The delay doubles with each earlier failure, up to `MAX_SECONDS`.
+    """
     return min(FIRST_SECONDS * (1 << min(earlier_failures, MAX_DOUBLINGS)), MAX_SECONDS)
 
 
 class Backoff:
-    """What a delay alone does not cover, because a message that is due returns to the front of its queue."""
+    """Decides when a queue's retries must wait so that its other messages are delivered too.
+
+    A retry whose delay has ended returns to the front of the queue. Without this class, messages that keep failing
+    could starve all others.
+    """
 
     def __init__(self) -> None:
         self.suspects: dict[tuple[int, int], float] = {}
-        """The delays of ready messages that keep ending their consumers, by priority level and sequence number.
+        """The delay in seconds for each requeued message that may be crashing its consumers.
 
-        Each begins when its message is due for a consumer again. Otherwise it would pass while that one restarts.
+        The key is the message's priority level and sequence number. A delay starts only when the message is about to be
+        delivered again. If it started at the crash, it could run out while the consumer is still restarting.
         """
         self._yields_until = -inf
         self._released_at = inf
         self._turn_end = -1
-        """The queue's number of deliveries once the retries that were last released have been delivered."""
+        """The queue's total number of deliveries once the most recently requeued retries have been delivered.
+
+        Further retries wait until the total exceeds this value, so that another message is delivered in between.
+        """
 
     def suspect(self, span: Span, earlier_deliveries: int) -> None:
-        """Note messages whose consumer has ended while it held them."""
+        """Give messages a retry delay, because they may be crashing their consumers.
+
+        Call it for the messages that a consumer left unacknowledged when it disconnected. Messages with fewer than
+        `SPARED_ENDS` earlier deliveries get no delay.
+        """
         if earlier_deliveries < SPARED_ENDS:
             return
         for seq in range(span.first, span.first + min(span.count, MAX_SUSPECTS)):
@@ -47,14 +68,23 @@ class Backoff:
             del self.suspects[next(iter(self.suspects))]
 
     def yields(self, now: float, delivered: int) -> bool:
-        """Return whether it is the turn of the ready messages. `delivered` counts the queue's deliveries."""
+        """Return whether retries whose delay has ended must still wait, so that other messages are delivered.
+
+        `delivered` is the queue's total number of deliveries so far.
+        """
         return now < self._yields_until or delivered <= self._turn_end
 
     def note_released(self, count: int, now: float, delivered: int) -> None:
-        """Note that retries have become ready."""
+        """Record that `count` delayed retries have returned to the front of the queue at the time `now`.
+
+        `delivered` is the number of deliveries that the queue has made so far.
+        """
         self._released_at = now
         self._turn_end = delivered + count
 
     def note_failed_retry(self, now: float) -> None:
-        """Give the other messages as much time as the retries have taken, or slow failures would take it all."""
+        """Pause retries after one has failed, for as long as has passed since the last retries were requeued.
+
+        Otherwise messages that fail slowly would take all of the consumers' time.
+        """
         self._yields_until = max(self._yields_until, now + min(now - self._released_at, MAX_SECONDS))

@@ -11,13 +11,16 @@ from forebay.store.queueing.delivery.parked_messages import span_of
 
 MAX_LISTED = 10
 STUCK_SECONDS = 60.0
-"""Age of a turn from which the status blames its key for a lack of memory."""
+"""Seconds after which an ordering key that blocks later messages counts as stuck.
+
+If the waiting messages fill the queue's memory, the queue's status then advises fixing that key.
+"""
 
 
 def list_blocked_keys(
     queue: KeyOrderedQueue, consumers: Iterable[Consumer], delayed: Iterable[Span], now: float
 ) -> list[pb.BlockedKey]:
-    """Return the keys with waiting messages whose turn began earliest. `now` is the monotonic time."""
+    """Return the ordering keys that have blocked later messages for the longest time. `now` is the monotonic time."""
     keys = {
         span_of(number): pb.BlockedKey(key=line.key, waiting=waiting, seconds=now - line.since)
         for number, line, waiting in nsmallest(MAX_LISTED, queue.blocking(), key=lambda turn: turn[1].since)

@@ -1,4 +1,7 @@
-"""Finds the reserved messages that would expire before their reservation ends, and when to offer them. No I/O."""
+"""Decides when messages that are reserved for a disconnected consumer are offered to other consumers.
+
+This applies to the messages that would expire while the queue waits for that consumer to reconnect. No I/O.
+"""
 
 from collections import deque
 from collections.abc import Iterator
@@ -12,7 +15,10 @@ from forebay.store.queueing.queue_core import QueueCore
 
 
 class Offer(NamedTuple):
-    """The monotonic times between which another consumer may take a reserved delivery."""
+    """A period in which other consumers may take a message that is reserved for a disconnected consumer.
+
+    `begin` and `end` are monotonic times, and `number` is the message's delivery number.
+    """
 
     begin: float
     end: float
@@ -20,27 +26,40 @@ class Offer(NamedTuple):
 
 
 class ExpiringJobs:
-    """Those of one broken stream."""
+    """Tracks the messages that are reserved for one disconnected consumer (worker) and will expire soon.
+
+    Their TTL ends before the worker's deadline to reconnect, so they are offered to other consumers early.
+    """
 
     def __init__(self, core: QueueCore, reserved: OutstandingDeliveries, reservation: float) -> None:
-        """`reservation` is in seconds from now."""
+        """Plan when to offer a disconnected worker's messages to other consumers, before their TTL ends.
+
+        `reserved` has the deliveries that the queue keeps for the worker. The worker has `reservation` seconds left to
+        reconnect.
+        """
         self._later = deque(sorted(_plan_offers(core, reserved, reservation)))
         self.offered: list[Offer] = []
 
     @property
     def due_at(self) -> float | None:
-        """When the next offer begins, if any."""
+        """The monotonic time at which the next delivery is offered to other consumers, if any."""
         return self._later[0].begin if self._later else None
 
     def advance(self, now: float) -> bool:
-        """Begin the offers that are due, and return whether there were any."""
+        """Make a disconnected worker's soon-to-expire messages available to other consumers, if it is time.
+
+        Returns whether any more messages have become available.
+        """
         before = len(self.offered)
         while self._later and self._later[0].begin <= now:
             self.offered.append(self._later.popleft())
         return len(self.offered) > before
 
     def take(self, now: float) -> list[int]:
-        """End the offers, and return the delivery numbers of those that were still open, ascending."""
+        """Return the delivery numbers of the disconnected worker's messages that other consumers may take now.
+
+        The numbers are ascending, and a later call does not return them again.
+        """
         offered, self.offered = self.offered, []
         return sorted(offer.number for offer in offered if now < offer.end)
 

@@ -1,4 +1,7 @@
-"""Passes the bounds of a queue's former consumers to the next ones on their connections. No I/O."""
+"""Lets a new consumer inherit the delivery limit of an earlier consumer on the same connection. No I/O.
+
+The limit (`KeyShare`) applies in queues with an ordering key, and adapts to how the application consumes.
+"""
 
 from collections import OrderedDict
 
@@ -6,11 +9,18 @@ from forebay.store.queueing.delivery.key_share import KeyShare
 
 MAX_SHARES = 1000
 SHARE_BYTES = 700
-"""Estimated memory of a bound, with the entry of its connection."""
+"""Estimated bytes of memory for remembering the delivery limit (`KeyShare`) of one departed consumer.
+
+It includes the dictionary entry for the consumer's connection.
+"""
 
 
 class FormerShares:
-    """None stands for no bound. A cancelled AMQP consumer can still settle, so its bound is not copied."""
+    """Remembers the adaptive delivery limits (`KeyShare`) of departed consumers, by connection.
+
+    None stands for a consumer that had no limit. The `KeyShare` object itself is kept, not a copy, because a cancelled
+    AMQP consumer can still acknowledge messages and so update it.
+    """
 
     def __init__(self) -> None:
         self._by_connection: OrderedDict[str, list[KeyShare | None]] = OrderedDict()
@@ -22,19 +32,25 @@ class FormerShares:
         return SHARE_BYTES * self._count
 
     def keep(self, connection: str, share: KeyShare | None) -> None:
-        """Remember the bound of a consumer that leaves."""
+        """Remember a departing consumer's adaptive delivery limit, for the next consumer on its connection."""
         self._by_connection.setdefault(connection, []).append(share)
         self._by_connection.move_to_end(connection)
         self._count += 1
         self._forget_oldest(MAX_SHARES)
 
     def take(self, connection: str) -> KeyShare | None:
-        """Return the bound for a new consumer."""
+        """Return the adaptive delivery limit for a new consumer, or None if it needs no limit.
+
+        The consumer inherits the limit of an earlier consumer on its connection, if one is remembered.
+        """
         share = self._pop(connection) if connection in self._by_connection else KeyShare()
         return None if share and share.has_ended else share
 
     def shrink(self) -> None:
-        """Forget the older half. The latest ones are about to be used again."""
+        """Free memory by forgetting the older half of the remembered delivery limits.
+
+        The newer half is kept because new consumers are likely to inherit it soon.
+        """
         self._forget_oldest(self._count - self._count // 2)
 
     def _forget_oldest(self, left: int) -> None:

@@ -1,13 +1,16 @@
-"""Spreads the ordering keys of a queue over its consumers, and decides how far the queue reads ahead for them.
+"""Spreads a queue's ordering keys over its consumers, and decides how far to read ahead for more keys.
 
-Each consumer has a `KeyShare`. The bounds do not apply in these cases:
+Each consumer has an adaptive limit on its unsettled deliveries (`KeyShare`), so that it cannot take all keys. The
+limits do not apply in these cases:
 
 - Only one consumer can be active, so no other could take the keys.
-- The consumers have different priorities, so a lower one may only get what a higher one has no prefetch for.
-- Messages are about to be dropped, refused or expired, which a delivery prevents.
+- The consumers have different priorities. A lower priority must get messages only when the prefetch of the higher ones
+  is used up.
+- Messages are about to be dropped, refused or expired, and delivering them would prevent that.
 
-Reading ahead parks messages in search of another key. That costs memory, so a long search goes on only while it can
-help: at once if half of the handlers are idle or messages are about to be lost, and after a while if any is idle.
+To find a message whose key is not blocked, the queue reads ahead past the blocked messages. Tracking those costs
+memory, so a long search pauses. It resumes at once if half of the consumers' handlers are idle, or if messages are
+about to be lost. It resumes after `PAUSE_SECONDS` if any handler is idle.
 """
 
 from collections.abc import Iterator
@@ -21,35 +24,50 @@ from forebay.store.queueing.expiry import ZERO_TTL_GRACE_MS
 from forebay.store.queueing.queue_core import QueueCore
 
 REVIEW_SECONDS = 0.25
-"""Time from a dispatch that leaves messages behind to the review of the bounds and of a pause in the reading."""
+"""Seconds after which `KeyScheduler.review` runs if a dispatch could not deliver all messages.
+
+The review may relax the consumers' delivery limits, or resume the search for unblocked ordering keys.
+"""
 PAUSE_SECONDS = 10.0
-"""Length of a pause from which one idle handler ends it. A backlog that moves quickly ends it earlier by itself."""
+"""Seconds after which a paused search for unblocked ordering keys resumes if any message handler is idle.
+
+Before then, half of the handlers must be idle. The search also resumes whenever all messages of some key are done.
+"""
 
 
 class KeyScheduler:
-    """The dispatcher of a queue with an ordering key tells it what happens."""
+    """Decides which consumer gets the next messages of a queue with an ordering key, and how many.
+
+    The dispatcher must notify it of each delivery, and of each acknowledgement, rejection or requeue.
+    """
 
     def __init__(self, core: QueueCore, order: KeyOrderedQueue, consumers: ConsumerSet) -> None:
         self._core = core
         self._order = order
         self._consumers = consumers
         self.review_at: float | None = None
-        """The monotonic time at which to call `review`."""
+        """The monotonic time at which to check for consumers that are stuck at their delivery limit, or None.
+
+        `review` does the check.
+        """
         self._waiting_since: float | None = None
-        """The time since which there have been deliverable messages that no consumer may take."""
+        """The monotonic time since which messages have been deliverable, but no consumer was allowed to take them.
+
+        It is None if no messages are waiting in this way.
+        """
         self._progress_at = 0.0
         self._is_pause_judged = False
         self._was_reviewed = False
 
     def note_delivery(self, consumer: Consumer, count: int) -> None:
-        """Call it before a consumer is assigned a batch of this many messages."""
+        """Update a consumer's adaptive delivery limit, just before the consumer gets `count` more messages."""
         if share := consumer.share:
             share.note_delivery(consumer.outstanding.next, consumer.outstanding.count, self._core.clock.monotonic())
             if share.bound <= consumer.outstanding.count + count < consumer.prefetch:
                 self._plan_review(0.0)
 
     def note_settlement(self, consumer: Consumer, numbers: range) -> None:
-        """Call it after these deliveries have been taken from a consumer."""
+        """Record that a consumer has settled these deliveries. They must no longer be outstanding."""
         self._progress_at = self._core.clock.monotonic()
         if share := consumer.share:
             share.note_settlement(numbers, consumer.outstanding.count + len(numbers), self._progress_at)
@@ -58,7 +76,11 @@ class KeyScheduler:
                 consumer.share = None
 
     def next(self) -> Consumer | None:
-        """Like `ConsumerSet.next`. It applies or suspends the bounds, and puts late consumers behind the others."""
+        """Return the consumer that should get the next messages, or None if none can take any.
+
+        It first decides whether the consumers' adaptive delivery limits apply now. A consumer that is taking unusually
+        long with a message is moved behind the others.
+        """
         consumers = self._consumers
         consumers.set_bounded(consumers.are_peers and not self._risks_loss)
         while (consumer := consumers.next()) and consumer.share and consumer.outstanding.count:
@@ -68,10 +90,12 @@ class KeyScheduler:
         return consumer
 
     def portion(self, consumer: Consumer, ready: int, takers: int) -> int:
-        """Return how many of the `ready` messages go to the first of this many consumers.
+        """Return how many messages to give to `consumer`, the first of `takers` waiting consumers.
 
-        Most of a backlog may have to wait, so only the due messages are divided if there are any. A consumer gets
-        enough to hold its part of all keys, so that those which it has finished together return in one batch.
+        Normally the `ready` messages are divided evenly. But most of a backlog may be stuck behind blocked ordering
+        keys, so if some messages have just been unblocked, only those are divided. The consumer then gets at least
+        enough to hold an even share of all keys. Keys that it has acknowledged together thus come back to it in one
+        batch.
         """
         share = consumer.share
         if share and (for_batch := share.missing(consumer.outstanding.count, self._core.clock.monotonic())):
@@ -83,11 +107,14 @@ class KeyScheduler:
 
     @property
     def withheld(self) -> int:
-        """How many more messages the consumers would take next without their bounds."""
-        return sum(each.withheld for each in self._consumers.all())
+        """How many more messages the consumers could take now without their adaptive delivery limits (`KeyShare`)."""
+        return sum(consumer.withheld for consumer in self._consumers.all())
 
     def after_serving(self, *, is_waiting: bool) -> None:
-        """`is_waiting` says that deliverable messages are left, and that no consumer may take them."""
+        """Update the scheduler after messages were dispatched, and schedule a call of `review` if needed.
+
+        `is_waiting` is True if deliverable messages are left over because no consumer may take them.
+        """
         if not is_waiting:
             self._waiting_since = None
         elif self._waiting_since is None:
@@ -109,7 +136,11 @@ class KeyScheduler:
             self._core.wake()
 
     def _deadlines(self) -> Iterator[float]:
-        """Yield the times at which a review can change something, although nothing else happens."""
+        """Yield the monotonic times at which `review` should run even if nothing else happens.
+
+        These are the times at which a consumer's delivery limit is to be relaxed, a paused search for unblocked
+        ordering keys may resume, or a message is about to expire.
+        """
         now = self._core.clock.monotonic()
         yield from (at for at, _, _ in self._lifts())
         if self._order.is_paused and (at := self._order.paused_since + PAUSE_SECONDS) > now:
@@ -118,7 +149,11 @@ class KeyScheduler:
             yield now + ms / 1000
 
     def review(self) -> None:
-        """Lift the bounds and end the pause that have lasted too long. Dispatch afterwards."""
+        """Relax the delivery limits of the consumers that have been stuck at their limit for too long.
+
+        Call the dispatcher afterwards. It then also decides again whether to resume a paused search for unblocked
+        ordering keys.
+        """
         self.review_at = None
         self._was_reviewed = True
         self._is_pause_judged = False
@@ -129,7 +164,7 @@ class KeyScheduler:
                 self._consumers.refresh(consumer)
 
     def _lifts(self) -> Iterator[tuple[float, Consumer, KeyShare]]:
-        """Yield each consumer that has reached its bound, with the time at which to lift it."""
+        """Yield each consumer that has reached its adaptive delivery limit, with the time to relax that limit."""
         for consumer in self._consumers.all():
             share = consumer.share
             if share and not share.is_lifted and share.bound <= consumer.outstanding.count < consumer.prefetch:

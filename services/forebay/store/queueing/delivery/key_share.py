@@ -1,44 +1,71 @@
-"""Decides how many ordering keys one consumer may hold. No I/O.
+"""Adapts the limit on one consumer's unsettled deliveries in a queue with an ordering key. No I/O.
 
-A key in the buffer of a busy consumer waits although other consumers are idle. A prefetch does not tell a buffer from
-handlers, so the bound starts low and follows what the consumer does:
+Each unsettled delivery blocks its ordering key. If it only sits in a busy consumer's buffer, the key waits although
+other consumers may be idle. A prefetch count does not show whether the consumer processes its messages in parallel or
+buffers them. So the limit (bound) starts low, and adapts to how the consumer settles (acks or rejects) messages:
 
-| The consumer | Its bound |
-|---|---|
-| Settles slowly, one by one | Stays low, since more would only wait. It gets one more after an unusually short job. |
-| Settles several together | Rises with their number, for good. If long jobs end at once, it is also lifted. |
-| Settles out of order | Ends. A slow message evidently holds up no other. |
-| Settles nothing while messages wait | Is lifted until it settles, because it may need more before it can. |
-| Settles nothing while others take all messages | Rises in steps until it settles. It may be gathering a batch. |
-| Settles only after such a lift, twice in a row | Ends. It looks ahead, and would wait for each message. |
+- If it settles them slowly, one by one, the limit stays low, because further messages would only wait. It gets one
+  extra message after it has finished one unusually quickly.
+- If it settles several at once, the limit rises permanently with their number. If those messages took long, the limit
+  is also suspended until the next settlement.
+- If it settles them out of order, the limit is removed, because a slow message evidently does not hold up others.
+- If it settles nothing while messages wait, the limit is suspended until it settles, because it may need more messages
+  before it can.
+- If it settles nothing while other consumers take all messages, the limit rises in steps until it settles, because it
+  may be collecting a batch.
+- If it settles only after the limit was suspended, twice in a row, the limit is removed. Such a consumer needs later
+  messages to finish earlier ones, and would otherwise be delayed for every message.
 
-One that settles nothing may also be stuck in a slow job, and keys cannot be taken back. Once it has shown that it can
-go on at its bound, it therefore gets more only if the other consumers stand still too; see `KeyShare.lift_at`.
+A consumer that settles nothing may instead be stuck on a slow message, and deliveries cannot be taken back. So once a
+consumer has made progress within its limit, the limit is suspended only if the other consumers settle nothing either;
+see `KeyShare.lift_at`.
 """
 
 from math import inf
 
 FIRST_BOUND = 2
-"""One message in progress, and one that hides the round trip."""
+"""Initial limit on a consumer's unsettled deliveries.
+
+It allows one message in progress, and a second one so that the consumer need not wait for a network round trip.
+"""
 GROWTH = 4
-"""Deliveries that a consumer earns with each further one that it settles together."""
+"""Factor by which a consumer's limit on unsettled deliveries grows.
+
+A consumer that settles n messages at once gets a limit of at least `GROWTH * (n - 1)`. For a consumer that settles
+nothing, each step of relaxing the limit multiplies it by `GROWTH`.
+"""
 TOGETHER_SECONDS = 0.005
-"""Settlements within this time count as together, however quick the consumer's jobs are."""
+"""Seconds within which a consumer's acknowledgements always count as simultaneous."""
 TOGETHER_FRACTION = 0.75
-"""So do those within this part of its quickest job, which one handler cannot achieve."""
+"""Fraction of a consumer's shortest processing time within which its acks count as simultaneous.
+
+One handler could not finish two messages in such a short time, so the consumer must process several at once.
+"""
 STANDSTILL_SECONDS = 0.5
-"""Time after which a bound is lifted if no consumer settles anything."""
+"""Minimum seconds in which no consumer acks or rejects a message before delivery limits are suspended."""
 WAIT_SECONDS = 5.0
-"""The same while others settle, for a consumer that has not gone on at its bound."""
+"""Seconds without an ack from a consumer after which the limit on its unacknowledged messages is relaxed.
+
+The acks of other consumers do not restart this time. It applies only if the consumer has not yet shown that it can make
+progress within that limit.
+"""
 PACE_FACTOR = 2
-"""After a lift, it gets this many times its pace instead, so that equally long jobs earn no second one."""
+"""Multiple of a consumer's usual time between acks after which its delivery limit is suspended.
+
+It applies after the limit has already had to be suspended, and replaces `WAIT_SECONDS` if the result is longer. A
+consumer that takes equally long for every message therefore does not have its limit suspended a second time.
+"""
 LONG_FACTOR = 4
-"""A job is unusually long after this many times the usual."""
+"""Multiple of a consumer's usual processing time after which it counts as unusually slow with a message."""
 MAX_STANDSTILL_SECONDS = 60.0
 
 
 class KeyShare:
-    """The bound of one consumer that has only settled in order. Times are monotonic."""
+    """An adaptive limit (`bound`) on one consumer's unsettled deliveries in a queue with an ordering key.
+
+    It keeps a busy consumer from holding keys that idle consumers could process. It applies only for as long as the
+    consumer acknowledges its messages in order. All times are monotonic.
+    """
 
     __slots__ = (
         "_active_at",
@@ -62,31 +89,50 @@ class KeyShare:
         self.bound = FIRST_BOUND
         self.has_ended = False
         self.is_lifted = False
-        """Whether the bound does not apply until the next settlement."""
+        """Whether the consumer may exceed its adaptive limit on unsettled deliveries until it next settles one."""
         self.is_late = False
-        """Whether `becomes_late` has found the present job unusually long."""
+        """Whether the consumer has not acked or rejected a message for unusually long; see `becomes_late`."""
         self._earned = FIRST_BOUND
-        """The bound to which a settlement returns."""
+        """The consumer's normal limit on unsettled deliveries. It grows if the consumer settles several at once.
+
+        The limit in effect, `bound`, can differ for a while. It is reset to this value after each settlement.
+        """
         self._lifted_at: float | None = None
-        """When silence has lifted the bound, if it has since the last settlement."""
+        """The monotonic time at which the consumer's delivery limit was relaxed because it had settled nothing.
+
+        It is None if that has not happened since the consumer's last settlement.
+        """
         self._was_lifted = False
-        """Whether it had before that settlement."""
+        """Whether the consumer's last ack or rejection came only after its delivery limit had been suspended."""
         self._fewest = inf
-        """The fewest deliveries with which it has begun to settle. With fewer, it may be gathering a batch."""
+        """An estimate of how many messages the consumer collects before it starts to acknowledge them.
+
+        It is the lowest number of unsettled deliveries with which the consumer has ever started. While the consumer has
+        fewer, it may be waiting to fill a batch.
+        """
         self._has_new = False
-        """Whether it has got a delivery since its last settlement."""
+        """Whether the consumer has received a new message since it last acknowledged, rejected or requeued one."""
         self._active_at = 0.0
-        """When it last settled, began to hold deliveries, or got a higher bound."""
+        """The monotonic time of the consumer's last activity, from which its inactivity is measured.
+
+        Activity is settling a delivery, receiving one while it has none, or getting a higher delivery limit.
+        """
         self._pace: float | None = None
-        """The average time between its settlements at this bound; None until there has been one."""
+        """The average seconds between two settlements (such as acknowledgements) of this consumer.
+
+        It covers only the current delivery limit, and is None until the first measurement.
+        """
         self._timed: tuple[int, float] | None = None
-        """The number and time of the delivery that is being timed."""
+        """The delivery number and start time of the delivery used to measure the consumer's processing time."""
         self._quickest = inf
         self._together = 0
         self._together_at = -inf
 
     def note_delivery(self, number: int, held: int, now: float) -> None:
-        """Note a batch that begins with this delivery number. The consumer `held` others before."""
+        """Record that the consumer is getting a batch of messages whose first delivery number is `number`.
+
+        `held` is the number of unsettled deliveries that the consumer had before this batch.
+        """
         self._has_new = True
         if not held:
             self._active_at = now
@@ -94,7 +140,10 @@ class KeyShare:
             self._timed = number, now
 
     def note_settlement(self, numbers: range, held: int, now: float) -> None:
-        """Note that the consumer has settled the oldest of the deliveries that it `held`."""
+        """Adjust the consumer's delivery limit after it has acked or rejected the deliveries in `numbers`.
+
+        `held` is the number of unsettled deliveries that it had before.
+        """
         self._count_together(numbers, held, now)
         if self._was_lifted and self._lifted_at is not None:
             # A slow job does not end because more messages have arrived.
@@ -131,21 +180,33 @@ class KeyShare:
         self._pace = (pace + seconds) / 2
 
     def becomes_late(self, held: int, now: float) -> bool:
-        """Set `is_late` if a consumer that has enough to work on is silent unusually long. Returns whether it did."""
+        """Set `is_late` if the consumer has not acked or rejected a message for unusually long.
+
+        A consumer is not late if it has so few unsettled deliveries (`held`) that it may be waiting to fill a batch.
+        Returns True only if this call has set the flag.
+        """
         if self.is_late or held < self._fewest:
             return False
         self.is_late = self._is_silent(now)
         return self.is_late
 
     def missing(self, held: int, now: float) -> int:
-        """Return how many deliveries a silent consumer may still need for a batch, before it `becomes_late`."""
+        """Return how many more messages the consumer may be waiting for to fill a batch.
+
+        `held` is its number of unsettled deliveries. The result is 0 unless it has acknowledged nothing for unusually
+        long.
+        """
         return int(self._fewest) - held if 0 < held < self._fewest < inf and self._is_silent(now) else 0
 
     def _is_silent(self, now: float) -> bool:
         return now - self._active_at >= max(STANDSTILL_SECONDS, LONG_FACTOR * self._quickest)
 
     def lift(self, *, is_waiting: bool, now: float) -> None:
-        """Lift the bound until the next settlement: entirely if messages wait, and otherwise by one step."""
+        """Relax the consumer's delivery limit until it next acks or rejects a message.
+
+        If messages are waiting for a consumer (`is_waiting`), the limit is suspended. Otherwise it is multiplied by
+        `GROWTH`.
+        """
         if is_waiting:
             self.is_lifted = True
             self._lifted_at = now
@@ -154,9 +215,10 @@ class KeyShare:
             self._active_at = now
 
     def lift_at(self, waiting_since: float | None, progress_at: float) -> float:
-        """Return when to lift the bound that the consumer has reached.
+        """Return the time at which to relax the delivery limit of a consumer that has reached it.
 
-        Messages have waited since `waiting_since`, if any do. `progress_at` is the last settlement of any consumer.
+        `waiting_since` is the time since which messages have been waiting for a consumer, or None if none are.
+        `progress_at` is the time at which any consumer last acked or rejected a message.
         """
         if waiting_since is None:
             return self._active_at + WAIT_SECONDS if self._pace is None else inf

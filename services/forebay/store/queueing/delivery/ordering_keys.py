@@ -1,4 +1,4 @@
-"""What the ordering key of a message is, and what cannot be combined with one. No I/O."""
+"""Extracts the ordering key from a message, and finds queue settings that conflict with ordering. No I/O."""
 
 from collections.abc import Callable
 from hashlib import sha256
@@ -10,7 +10,10 @@ from forebay.store.backing.registry import BUILT_IN
 from forebay.store.queueing.spec import QueueSpec
 
 MAX_KEY_LENGTH = 200
-"""The rest of a longer key is replaced with a digest, which bounds its memory."""
+"""Maximum number of characters of an ordering key that are kept unchanged.
+
+A longer key is truncated, and a hash of the whole key is appended. This limits the memory per key.
+"""
 DIGEST_LENGTH = 32
 
 NO_ACK = "a client that does not acknowledge cannot tell it when a message is finished: consume with acknowledgements"
@@ -21,7 +24,10 @@ CLAIM = (
 
 
 def key_reader(setting: str) -> Callable[[bytes], str]:
-    """Return a function that finds the key in a stored message. It returns an empty key if there is none."""
+    """Return a function that extracts the ordering key from a serialized message.
+
+    `setting` selects the message's address or one of its headers. The function returns "" if the message has no key.
+    """
     name = setting.removeprefix(OrderingKey.HEADER)
     is_address = setting == OrderingKey.ADDRESS
     parse = pb.Message.FromString

@@ -1,4 +1,7 @@
-"""Maps a consumer's unsettled delivery numbers to messages in the queue."""
+"""Tracks the messages that a consumer has received but not yet acknowledged, rejected or requeued.
+
+The consumer refers to each by its delivery number.
+"""
 
 from bisect import bisect_right
 from collections.abc import Sequence
@@ -9,13 +12,13 @@ from forebay.store.queueing.delivery.shared_prefetch import SharedPrefetch
 
 
 class OutstandingDeliveries:
-    """Unsettled deliveries. Consecutive deliveries of consecutive messages share one span."""
+    """One consumer's unsettled deliveries. Consecutive deliveries of consecutive messages are stored as one range."""
 
     def __init__(self, shared: SharedPrefetch | None = None) -> None:
         self._firsts: list[int] = []
         self._spans: list[Span] = []
         self.next = 1
-        """Number of the next delivery."""
+        """The delivery number for the next message that is sent to this consumer. Numbers start at 1."""
         self.count = 0
         self._shared = shared
 
@@ -38,14 +41,20 @@ class OutstandingDeliveries:
             self._shared.used += count
 
     def insert(self, number: int, message: Span) -> None:
-        """Give a single message an unused number below `next`. The consumer must have no shared prefetch."""
+        """Add one message as an unsettled delivery under an earlier, unused delivery number.
+
+        `number` must be below `next`, and the consumer must not have a shared prefetch limit.
+        """
         at = bisect_right(self._firsts, number)
         self._firsts.insert(at, number)
         self._spans.insert(at, message)
         self.count += 1
 
     def each(self) -> list[tuple[int, Span]]:
-        """Return the number and the message of each delivery, oldest first."""
+        """Return the consumer's unsettled deliveries, oldest first.
+
+        Each is a pair of its delivery number and the place of its message in the queue.
+        """
         return [
             (number + at, make_span((level, first + at, 1)))
             for number, (level, first, count) in zip(self._firsts, self._spans, strict=True)
@@ -89,16 +98,19 @@ class OutstandingDeliveries:
 
     @property
     def spans(self) -> Sequence[Span]:
-        """The messages of all deliveries."""
+        """The sequence ranges in the queue of all messages that the consumer has not settled yet."""
         return self._spans
 
     @property
     def oldest(self) -> int:
-        """Number of the oldest delivery; `next` if there is none."""
+        """The delivery number of the consumer's oldest unsettled delivery.
+
+        If there is none, it is the number that the next delivery will get.
+        """
         return self._firsts[0] if self._firsts else self.next
 
     def take_from(self, number: int) -> list[Span]:
-        """Remove the deliveries with that number or a higher one, and return their messages."""
+        """Stop tracking the unsettled deliveries from delivery number `number` on, and return their messages."""
         taken: list[Span] = []
         while self._spans and (stop := self._firsts[-1] + self._spans[-1].count) > number:
             start = max(number, self._firsts[-1])
@@ -106,7 +118,7 @@ class OutstandingDeliveries:
         return taken[::-1]
 
     def take_all(self) -> list[Span]:
-        """Remove all deliveries and return their messages."""
+        """Stop tracking all of the consumer's unsettled deliveries, and return their messages."""
         if self._shared:
             self._shared.used -= self.count
         spans = self._spans
@@ -116,7 +128,10 @@ class OutstandingDeliveries:
         return spans
 
     def _bounds(self, first: int, count: int) -> tuple[int, int]:
-        """Return the slice bounds of the spans that cover these delivery numbers."""
+        """Return the start and stop index of the entries in `_spans` that cover `count` deliveries from `first`.
+
+        Raises `UnknownDeliveryError` if any of those deliveries is not outstanding.
+        """
         start = at = bisect_right(self._firsts, first) - 1
         number, stop = first, first + count
         while count > 0 and 0 <= at < len(self._firsts) and number < self._firsts[at] + self._spans[at].count:

@@ -8,18 +8,23 @@ from forebay.util.plurals import Count
 
 FIRST_DELAY = 1.0
 MAX_DELAY = 600.0
-"""Seconds."""
+"""Maximum seconds for which an oversized message is held back before it is offered again."""
 
 
 def fits(size_bytes: int, receive_limit: float) -> bool:
-    """Return whether a client can receive a message. A large message is always sent alone."""
+    """Return whether a response with one message of `size_bytes` fits within a client's `receive_limit`.
+
+    Checking one message is enough, because a large message is sent in a response of its own.
+    """
     return size_bytes + ENVELOPE_BYTES <= receive_limit
 
 
 class OversizedMessages:
-    """They are offered again after a delay, because a client can have a higher limit than it has declared.
+    """The messages that a queue holds back because they exceed a consumer's maximum receive size.
 
-    Each attempt can break a stream. So all share one growing delay, in which the other messages proceed.
+    They are offered again after a delay, because a client's real limit may be higher than the one that it declared.
+    Each such attempt can break the consumer's stream. So all of these messages share one delay, which grows with each
+    attempt, and other messages are delivered meanwhile.
     """
 
     __slots__ = ("_delay", "_expiries", "due", "sizes")
@@ -29,10 +34,13 @@ class OversizedMessages:
         self._expiries: dict[Span, float] = {}
         self._delay = 0.0
         self.due = -inf
-        """The monotonic time at which they are offered again."""
+        """The monotonic time at which the oversized messages are offered again."""
 
     def add(self, message: Run, now: float, expires_at: float) -> None:
-        """Hold a message back, and restart the delay of all. The times are monotonic."""
+        """Hold back a message that is too large for a consumer, and restart the delay that all of them share.
+
+        `now` and `expires_at` are monotonic times.
+        """
         is_repeated = now < self.due + MAX_DELAY
         self._delay = min(2 * self._delay, MAX_DELAY) if is_repeated else FIRST_DELAY
         self.due = now + self._delay
@@ -45,11 +53,14 @@ class OversizedMessages:
         return min([self.due, *self._expiries.values()])
 
     def take(self, receive_limit: float) -> dict[Span, int]:
-        """Remove and return the messages that fit a limit, with their sizes."""
+        """Remove and return the held-back messages that fit a consumer's receive limit, with their sizes."""
         return self._remove([span for span, size in self.sizes.items() if fits(size, receive_limit)])
 
     def take_due(self, until: float) -> dict[Span, int]:
-        """Like `take`, for the messages whose delay or TTL ends by a monotonic time."""
+        """Remove and return the oversized messages that must be requeued by the monotonic time `until`.
+
+        A message is due when its retry delay or its TTL ends. The result maps each message to its size.
+        """
         return self._remove([span for span, at in self._expiries.items() if min(self.due, at) <= until])
 
     def _remove(self, spans: list[Span]) -> dict[Span, int]:
@@ -59,7 +70,10 @@ class OversizedMessages:
 
     @property
     def problem(self) -> str:
-        """What is held back, with the remedy; empty if nothing is."""
+        """A warning that messages are held back for exceeding a consumer's receive limit, with the remedy.
+
+        It is empty if there are none.
+        """
         if not self.sizes:
             return ""
         needed = max(self.sizes.values()) + ENVELOPE_BYTES

@@ -1,22 +1,25 @@
-"""Returns unacknowledged messages to their queue: delivery counts, the delivery limit and the redelivery delay.
+"""Returns unacknowledged messages to their queue, applying the delivery limit and redelivery delays.
 
-A delivery counts only if the application may have failed on it. Otherwise, an innocent message would reach the limit.
+A delivery counts toward the limit only if the application may have failed on the message. Otherwise a message that was
+merely prefetched could reach the limit. The methods differ in how they count:
 
-- `failed`, `postpone`: the application saw the message and did not finish it. The delivery counts.
-- `unseen`: the message never reached the application. It does not count.
-- `uncertain`, `too_large`: a count of 0 becomes 1, which warns the next consumer. In a queue with a delivery limit, it
-  rises no further, and never to that limit.
+- `failed` and `postpone`: the application saw the message and did not finish it. The delivery counts.
+- `unseen`: the message never reached the application. The delivery does not count.
+- `uncertain` and `too_large`: a first delivery counts, so that the next consumer sees the message as redelivered. In a
+  queue with a delivery limit, later deliveries do not count, and with a limit of 1 neither does the first. The count
+  thus never reaches the limit this way.
 
-The first case that applies decides where a failed message goes:
+The first of these cases that applies decides where a failed message goes:
 
-1. It has reached the delivery limit, and becomes a dead letter.
-2. Its requeue has a delay, from the consumer or `requeueDelay`. That is stored, since it may be long.
-3. The queue has `redelivery`, or the consumer has requeued it with `backoff`. It waits in memory, because an early
-   retry after a restart does no harm. A single active consumer's `backoff` is ignored, to keep the order.
-4. It has returned to the front too often, and goes behind the ready messages, so that it cannot stop them.
-5. It returns to its place, which keeps the order.
+1. If it has reached the delivery limit, it is dead-lettered.
+2. If the consumer or `requeueDelay` sets a delay, it waits. This delay may be long, so it is stored on disk.
+3. If the queue has a `redelivery` delay, or a consumer with `backoff` has requeued it, it waits too. This delay is kept
+   only in memory, because an early retry after a restart is harmless. A single active consumer's `backoff` is ignored,
+   to keep the message order.
+4. If it has been requeued at the front too often, it goes to the back, so that it cannot block the other messages.
+5. Otherwise it returns to its original place, which keeps the message order.
 
-A delay ends with its message's TTL at the latest. The message then expires, and no longer holds up its ordering key.
+A delay never lasts beyond the message's TTL. The message then expires, and no longer blocks its ordering key.
 """
 
 import heapq
@@ -36,28 +39,34 @@ from forebay.store.queueing.queue_core import QueueCore
 from forebay.store.queueing.spec import QueueSpec
 
 YIELD_CHECK_SECONDS = 1.0
-"""Interval at which retries that wait for the ready messages look for their turn."""
+"""Seconds between checks of whether retries that are paused in favor of other messages may resume."""
 EXPIRY_MARGIN_MS = 10
-"""A delay outlasts its message's TTL by this much, so that a drift between the clocks causes no early retry."""
+"""Milliseconds added to a redelivery delay that is cut short by the message's TTL.
+
+The margin ensures that the message has expired when the delay ends, so that clock drift cannot cause an early retry.
+"""
 
 
 class StoredDelays(Protocol):
     """The durable record of one queue's requeue delays."""
 
     due: dict[tuple[int, int], int]
-    """Unix milliseconds, by priority level and sequence number."""
+    """The end of each requeue delay in Unix milliseconds, by priority level and sequence number."""
 
     def save(self, spans: Sequence[Span], due_ms: int, done: Callable[[], None]) -> None:
         """Record delays, and call `done` when they are durable."""
         ...
 
     def forget(self, spans: Sequence[Span]) -> None:
-        """Remove the records of these messages."""
+        """Delete the stored redelivery delays of these messages."""
         ...
 
 
 class Redelivery:
-    """Takes held messages back. returned: called after some have become ready again."""
+    """Returns unacknowledged messages to their queue, at once or after a delay.
+
+    It calls `returned` after some have become ready again.
+    """
 
     def __init__(
         self,
@@ -66,33 +75,53 @@ class Redelivery:
         returned: Callable[[], None],
         is_delivering: Callable[[], bool],
     ) -> None:
-        """`is_delivering` returns whether there are ready messages that can get a turn while others are delayed."""
+        """Create the redelivery state of a queue.
+
+        The `is_delivering` function returns whether the queue can deliver other messages now. It is used to decide
+        whether retries should wait for those messages.
+        """
         self.delayed = 0
-        """Messages that stay held until their delay has passed."""
+        """Number of messages that are waiting for a delay to pass before they are requeued for redelivery."""
         self.delayed_bytes = 0
         self.failures = 0
         """Number of times that deliveries have failed."""
         self.oversized = OversizedMessages()
-        """They count as delayed."""
+        """The messages held back for exceeding a consumer's receive limit. They count as delayed."""
         self.backoff = Backoff()
         self._core = core
         self._dead_letters = dead_letters
         self._is_delivering = is_delivering
         self._returned = returned
         self._loosest_limit: float = core.spec.delivery_limit or inf
-        """The highest delivery limit since the queue started."""
+        """The highest delivery limit that the queue has had since it started; infinite if it ever had none."""
         self._schedule: list[tuple[float, Span, int]] = []
-        """A heap of due time, messages and their bytes."""
+        """Heap of the failed messages that wait for the queue's configured redelivery delay.
+
+        Each entry has the monotonic time at which the delay ends, the range of messages, and their size in bytes.
+        """
         self._backing_off: list[tuple[float, Span, int]] = []
-        """The same for the delays of `backoff`, which do not depend on the queue's settings."""
+        """Heap of the failed messages that wait for a retry backoff, which the queue's settings do not control.
+
+        Each entry has the monotonic time at which the delay ends, the range of messages, and their size in bytes.
+        """
         self._yielding: list[tuple[float, Span, int]] = []
-        """Those of them that are due but wait for the ready messages, by the end of their TTL."""
+        """Retries whose backoff delay has ended, but which wait so that other messages are delivered first.
+
+        It is a heap of (expiry time, sequence range, bytes).
+        """
         self._postponed: list[tuple[float, Span, int]] = []
-        """The same for the stored delays, and for those that end with an expiry."""
+        """Messages that wait for an explicit requeue delay, or whose delay is cut short by their TTL.
+
+        It is a heap of (due time, sequence range, bytes).
+        """
         self.stored: StoredDelays | None = None
 
     def postpone(self, spans: Sequence[Span], delay_ms: int, done: Callable[[], None]) -> None:
-        """Like `failed`, with a delay that is stored. `done` is called when it is durable."""
+        """Requeue failed messages after `delay_ms`, and store that delay on disk so that it survives a restart.
+
+        `done` is called once the delay is stored. A message that has reached the delivery limit is dead-lettered
+        instead.
+        """
         core, waiting = self._core, []
         self.failures += 1
         for run, before in _by_count(core.backing.held(spans)):
@@ -108,7 +137,11 @@ class Redelivery:
             done()
 
     def _without_postponed(self, runs: Sequence[Run], due: dict[tuple[int, int], int]) -> Iterator[Run]:
-        """Hold back the fetched messages whose delay began before the queue started, and yield the others."""
+        """Yield the fetched messages, except those whose requeue delay from before a restart has not ended.
+
+        Those are delayed for the remaining time. `due` has the end of each stored delay in Unix milliseconds, by
+        priority level and sequence number.
+        """
         for run, before in _by_count(runs):
             at = 0
             for due_ms, group in groupby(due.get((run.level, seq), 0) for seq in run.seqs):
@@ -120,7 +153,7 @@ class Redelivery:
                     yield part
 
     def without_suspects(self, runs: Sequence[Run]) -> list[Run]:
-        """Hold back the fetched messages that keep ending their consumers, and return the others."""
+        """Delay the fetched messages that may be crashing their consumers, and return the others."""
         suspects, others = self.backoff.suspects, []
         for run, before in _by_count(runs):
             at = 0
@@ -136,10 +169,11 @@ class Redelivery:
         return others
 
     def failed(self, spans: Sequence[Span], *, backoff: bool = False, ended: bool = False, front: float = inf) -> None:
-        """Take back messages that the application saw and did not finish. The delivery counts.
+        """Requeue messages that the application saw but did not finish, and count that as a failed delivery.
 
-        `backoff` is that of their consumer, and `ended` says that it has not settled them. A message that has been
-        redelivered `front` times goes behind the ready ones, unless it is delayed anyway.
+        `backoff` is True if the consumer has asked for growing retry delays. `ended` is True if it disconnected without
+        settling the messages. A message that has already been redelivered `front` times goes to the back of the queue,
+        unless it is delayed.
         """
         core, spec = self._core, self._core.spec
         self.failures += bool(spans)
@@ -169,12 +203,18 @@ class Redelivery:
         self._requeue(ready)
 
     def discount(self, spans: Sequence[Span]) -> None:
-        """Forget one earlier delivery of held messages that are about to fail, since both were the same attempt."""
+        """Subtract one from the delivery counts of messages that are about to be requeued as failed.
+
+        This is for an attempt that an earlier delivery has already counted, so that it is not counted twice.
+        """
         for run, before in _by_count(self._core.backing.held(spans)):
             set_deliveries(self._core.backing, run.span, max(before - 1, 0))
 
     def advance_back(self, *, entirely: bool = False) -> None:
-        """Make the messages ready whose turn has come at the back of the queue, or all of them."""
+        """Make requeued messages deliverable again once they have moved from the back of the queue to its front.
+
+        With `entirely`, do so for all that wait at the back.
+        """
         self._requeue(self._take_from_back(entirely=entirely))
 
     def _take_from_back(self, *, entirely: bool) -> list[Span]:
@@ -183,18 +223,26 @@ class Redelivery:
         return core.back.take(inf if entirely or not len(core.backing) else core.counters.delivered)
 
     def unseen(self, spans: Sequence[Span]) -> None:
-        """Take back messages that never reached the application. The delivery does not count."""
+        """Requeue messages that never reached the application, without counting their delivery."""
         for run, before in _by_count(self._core.backing.held(spans)):
             set_deliveries(self._core.backing, run.span, before)
         self._requeue(spans)
 
     def uncertain(self, spans: Sequence[Span]) -> None:
-        """Take back messages that may have been only prefetched."""
+        """Requeue messages that were sent to a consumer, but that its application may never have seen.
+
+        In a queue with a delivery limit, only a message's first delivery is counted in this case. If the limit is 1,
+        not even that one is.
+        """
         self._count_uncertain(self._core.backing.held(spans), on_disk_only=False)
         self._requeue(spans)
 
     def too_large(self, message: Run, *, hold_back: bool) -> None:
-        """Take back a message that exceeds a client's receive limit. It never counts toward the delivery limit."""
+        """Take back a message that is too large for the client to receive.
+
+        It is requeued at once, or later if `hold_back` is true. The attempt is counted as in `uncertain`, so it never
+        makes the message reach the queue's delivery limit.
+        """
         self.failures += 1
         self._count_uncertain([message], on_disk_only=False)
         if not hold_back:
@@ -204,7 +252,7 @@ class Redelivery:
         self._count_delayed(message)
 
     def offer_oversized(self, receive_limit: int) -> None:
-        """Make the messages ready that were held back, and that a client with this limit can receive."""
+        """Requeue the messages that were held back as too large, if they fit a client's `receive_limit`."""
         if self.oversized.sizes:
             self._requeue(self._end_hold(self.oversized.take(receive_limit)))
 
@@ -214,20 +262,32 @@ class Redelivery:
         return list(taken)
 
     def prefetched(self, runs: Sequence[Run], *, is_exact: bool = False) -> None:
-        """Make a crash of the store count these new deliveries as `uncertain` does; if `is_exact`, only last ones."""
+        """Adjust the on-disk delivery counts of messages being delivered, in case the Store crashes.
+
+        After a crash, it is unknown whether the application saw them, so they are counted as in `uncertain`. With
+        `is_exact`, only the messages that are on their last allowed attempt are adjusted.
+        """
         if is_exact:
             runs = [run for run, before in _by_count(runs) if before + 1 >= self._core.spec.delivery_limit]
         self._count_uncertain(runs, on_disk_only=True)
 
     def _count_uncertain(self, runs: Sequence[Run], *, on_disk_only: bool) -> None:
-        """Raise a count of 0 to 1, which warns the next consumer, but never further and never to the limit."""
+        """Undo the counting of deliveries that the application may never have seen, if there is a delivery limit.
+
+        A message's first delivery stays counted, so that the next consumer sees it as redelivered. The exception is a
+        limit of 1, where that would use up the only attempt.
+        """
         if limit := self._core.spec.delivery_limit:
             for run, before in _by_count(runs):
                 if before or limit == 1:
                     set_deliveries(self._core.backing, run.span, before, on_disk_only=on_disk_only)
 
     def within_limit(self, runs: Sequence[Run]) -> list[Run]:
-        """Return the fetched messages that may be delivered, and dead-letter or delay the others."""
+        """Filter messages that were fetched for delivery, and return those that may be sent.
+
+        Messages that have reached the delivery limit are dead-lettered. Those with an unfinished requeue delay are held
+        back.
+        """
         if self.stored and self.stored.due:
             runs = list(self._without_postponed(runs, self.stored.due))
         spec = self._core.spec
@@ -247,7 +307,11 @@ class Redelivery:
         return allowed
 
     def _without_rejected(self, runs: Sequence[Run]) -> Iterator[Run]:
-        """Dead-letter the rejected messages that a start has missed, because a full disk had postponed their mark."""
+        """Dead-letter the fetched messages that were rejected before a restart, and yield the others.
+
+        The queue normally finds such messages when it starts. It misses them if a full disk kept it from recording
+        where they are.
+        """
         for run, before in _by_count(runs):
             if before > MAX_COUNTED:
                 self._dead_letters.discard([run], deaths.REJECTED)
@@ -268,19 +332,22 @@ class Redelivery:
         return min(times) - now if times else None
 
     def delayed_spans(self) -> list[Span]:
-        """Return the messages that count as `delayed`."""
+        """Return the ranges of all messages that are waiting to be requeued for redelivery.
+
+        They either wait for a delay to end, or were too large for a consumer.
+        """
         heaps = self._schedule, self._backing_off, self._yielding, self._postponed
         scheduled = [span for heap in heaps for _, span, _ in heap]
         return [*scheduled, *self.oversized.sizes]
 
     def release(self, until: float) -> bool:
-        """Make the messages ready that are due by that monotonic time; return whether there were any."""
+        """Requeue the delayed messages that are due by the monotonic time `until`. Return whether there were any."""
         spans = self.take_delayed(until)
         self._requeue(spans)
         return bool(spans)
 
     def take_delayed(self, until: float) -> list[Span]:
-        """Remove from the schedule, and return, the held messages that are due by that monotonic time."""
+        """Remove from the schedule, and return, the delayed messages that are due by the monotonic time `until`."""
         postponed = self._pop(self._postponed, until)
         if postponed and self.stored:
             self.stored.forget(postponed)
@@ -323,7 +390,7 @@ class Redelivery:
         self._count_delayed(run)
 
     def _first_expiry(self, span: Span) -> float:
-        """Return the monotonic time at which the first of some held messages has expired; infinite without a TTL."""
+        """Return the monotonic time at which the first of these messages expires; infinite without a TTL."""
         core = self._core
         lifetimes = (lifetime for run in core.backing.held([span]) for lifetime in _lifetimes(run, core.now_ms))
         return core.clock.monotonic() + min(lifetimes, default=inf)
@@ -347,18 +414,24 @@ class Redelivery:
 
 
 def delay_seconds(spec: QueueSpec, earlier_deliveries: int) -> float:
-    """Return the delay after a failed delivery."""
+    """Return the seconds for which the queue delays a message after a failed delivery.
+
+    The configured delay doubles with each earlier delivery, up to the configured maximum.
+    """
     return min(spec.redelivery_delay_ms << min(earlier_deliveries, MAX_DOUBLINGS), spec.max_redelivery_delay_ms) / 1000
 
 
 def _lifetimes(run: Run, now_ms: int) -> Iterator[float]:
-    """Return the seconds until each message has expired."""
+    """Return each message's remaining time to live in seconds, plus a small margin; infinite without a TTL."""
     expiries = run.expiries or bytes(len(run))
     return ((expiry + EXPIRY_MARGIN_MS - now_ms) / 1000 if expiry else inf for expiry in expiries)
 
 
 def _by_count(runs: Sequence[Run]) -> Iterator[tuple[Run, int]]:
-    """Split runs into parts with the same number of earlier deliveries."""
+    """Split batches of messages so that the messages in each part have the same delivery count.
+
+    Yield each part with that count.
+    """
     for run in runs:
         at = 0
         for times, group in groupby(run.deliveries or bytes(len(run))):

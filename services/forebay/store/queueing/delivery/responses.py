@@ -21,9 +21,10 @@ _NUMBER, _DELIVERY_COUNT, _POSITION, _EXPIRES_IN = (
 def deliveries(
     runs: Sequence[Run], first: int, position: Callable[[Span], int], credit_bytes: int = 0, now_ms: int | None = None
 ) -> bytes:
-    """Return a serialized response with these messages, numbered from `first`, or unnumbered if it is 0.
+    """Return a serialized gRPC response that delivers these messages.
 
-    `credit_bytes` is for a ConsumeResponse only. With `now_ms`, the deliveries say when they expire.
+    Their delivery numbers start at `first`, or are left out if `first` is 0. Pass `credit_bytes` only for a
+    ConsumeResponse. If `now_ms` is given, each delivery also says when its message expires.
     """
     chunks = [pb.ConsumeResponse(credit_bytes=credit_bytes).SerializeToString()] if credit_bytes else []
     for run in runs:
@@ -44,7 +45,7 @@ def deliveries(
 
 
 def _heads(run: Run, first: int, position: int, now_ms: int | None) -> list[bytes]:
-    """Return the bytes that precede the message in each delivery."""
+    """Encode the protobuf fields of each delivery that precede the message, such as its position."""
     count = len(run)
     columns = [proto_wire.varints(position, count, _POSITION)]
     if first:

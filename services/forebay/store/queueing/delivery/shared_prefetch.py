@@ -1,32 +1,44 @@
-"""A limit on the unsettled deliveries of several consumers together, at which they take turns."""
+"""A prefetch limit that applies to several consumers together, with its free capacity given out in turns."""
 
 from collections.abc import Callable
 from math import ceil
 
 
 class SharedPrefetch:
-    """Consumers are known by name. Its owner calls `take_turns` after each settlement, departure or new limit."""
+    """A limit on the total unsettled deliveries of several consumers, which it identifies by their names.
+
+    Call `take_turns` after a consumer settles deliveries or leaves, and after the limit changes.
+    """
 
     __slots__ = ("_turn", "limit", "used", "waiting")
 
     def __init__(self) -> None:
         self.limit = 0
-        """0 for none."""
+        """Maximum number of unsettled deliveries of all the consumers together; 0 for no limit."""
         self.used = 0
         self.waiting: dict[str, None] = {}
-        """The consumers that it has held back, in order."""
+        """The names of the consumers that the limit has held back, in order."""
         self._turn = 0
-        """During a turn, the value that `used` may reach."""
+        """The cap on `used`, the total of unsettled deliveries, while `take_turns` serves one consumer.
+
+        It leaves part of the free prefetch for the other waiting consumers. At all other times it is 0.
+        """
 
     @property
     def free(self) -> int:
-        """Number of further deliveries that a limit allows now. Nobody overtakes a waiting consumer."""
+        """How many more deliveries the shared prefetch limit allows now.
+
+        While consumers wait for their turn, it is 0 except for the consumer whose turn it is.
+        """
         if self._turn:
             return self._turn - self.used
         return 0 if self.waiting else self.limit - self.used
 
     def take_turns(self, request: Callable[[str], None]) -> None:
-        """Divide the free part among the waiting consumers. `request` asks one's queue for deliveries at once."""
+        """Give each waiting consumer an equal part of the unused prefetch limit that they share.
+
+        `request` is called with each consumer's name, and must ask its queue to deliver at once.
+        """
         turns = 0  # Left in this round. A consumer can line up again during its turn.
         while self.waiting and (not self.limit or self.used < self.limit):
             turns = turns or len(self.waiting)

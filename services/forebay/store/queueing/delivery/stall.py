@@ -4,9 +4,12 @@ from typing import NamedTuple
 
 SAMPLE_SECONDS = 10.0
 STALL_SECONDS = 60.0
-"""Time without progress after which a queue can be stalled."""
+"""Minimum seconds without progress before a queue is reported as stalled."""
 REPEATED_FAILURES = 3
-"""Number of samples with failed deliveries that rule out a single restart of the consumers."""
+"""Number of progress samples that must show new failed deliveries before a queue counts as failing.
+
+Fewer could result from a single restart of the consumers.
+"""
 
 FAILING = (
     "its deliveries keep failing, and no message is finished: fix the cause in the consumers, "
@@ -20,22 +23,26 @@ HOLDING = (
 
 
 class Sample(NamedTuple):
-    """The state of a queue that has messages."""
+    """A periodic snapshot of a non-empty queue's progress, used to detect that the queue is stalled."""
 
     time: float
     finished: int
-    """Messages so far that were acknowledged, rejected or given up."""
+    """Number of messages so far that were acknowledged, rejected or reached the delivery limit."""
     failures: int
-    """Failed deliveries so far."""
+    """The total number of the queue's deliveries that had failed when this sample was taken."""
     has_consumers: bool
     busy_since: float | None
-    """The time since which a consumer may have been working on one message; None if none is."""
+    """The time since which some consumer may have been processing the same message, or None if none is busy."""
     messages: int = 0
-    """The queue's total."""
+    """The number of messages in the queue when this sample was taken, including unacknowledged ones."""
 
 
 class StallDetector:
-    """A consumer that holds a message is taken to be working on it, however long. Only `ackTimeout` ends that."""
+    """Detects from periodic samples that a queue makes no progress.
+
+    A consumer with an unacknowledged message counts as busy, not as stalled, no matter how long it takes. Only the
+    queue's `ackTimeout` limits that time.
+    """
 
     __slots__ = ("_failed_at", "_first_held", "_idle_since", "_last", "_since", "problem")
 
@@ -44,7 +51,7 @@ class StallDetector:
         """Why the queue is stalled, with the remedy; empty if it is not."""
         self._last: Sample | None = None
         self._first_held: Sample | None = None
-        """The earliest sample since which there have been consumers but no progress."""
+        """The first sample of the current period in which the queue has had consumers but finished no message."""
         self._since = 0.0
         self._idle_since = 0.0
         self._failed_at: tuple[float, ...] = ()
@@ -55,11 +62,17 @@ class StallDetector:
         self.problem = ""
 
     def problem_at(self, finished: int) -> str:
-        """Return the problem, unless the queue has finished a message since the last sample."""
+        """Return why the queue is stalled, or "" if it is not or has made progress since the last sample.
+
+        `finished` is the current count of messages that were acknowledged or otherwise finished.
+        """
         return self.problem if self._last and self._last.finished == finished else ""
 
     def may_hang(self, finished: int) -> bool:
-        """Return whether the backlog grows while the consumers finish nothing. Long jobs look the same."""
+        """Return whether the backlog has been growing while the consumers have finished no message.
+
+        The consumers may be stuck, but they may also just take long to process each message.
+        """
         first = self._first_held
         last = self._last
         if first is None or last is None or last.finished != finished:
@@ -67,7 +80,7 @@ class StallDetector:
         return last.time - first.time >= STALL_SECONDS and last.messages > first.messages
 
     def observe(self, sample: Sample) -> None:
-        """Update `problem`."""
+        """Add a sample, and update `problem`."""
         now = sample.time
         last = self._last
         self._last = sample
@@ -89,7 +102,10 @@ class StallDetector:
             self.problem = NOT_TAKING if now - self._idle_since >= STALL_SECONDS else ""
 
     def _keeps_failing(self, sample: Sample) -> bool:
-        """Consumers need not be connected, because the message may be what ends them."""
+        """Return whether the queue's deliveries have been failing repeatedly.
+
+        This can be true while no consumer is connected, because the failing message may be crashing the consumers.
+        """
         if len(self._failed_at) < REPEATED_FAILURES:
             return False
         first, *_, latest = self._failed_at

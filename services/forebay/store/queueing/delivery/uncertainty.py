@@ -1,4 +1,8 @@
-"""Which messages may have been delivered without a record: a delivery does not wait for its count to be durable."""
+"""Tracks which messages of a queue may have a delivery count that is too low.
+
+A message is sent without waiting for its new delivery count to reach the disk. After a crash or failover, a message may
+therefore have been delivered although its stored count does not show that.
+"""
 
 from collections.abc import Sequence
 
@@ -9,18 +13,27 @@ from forebay.store.backing.protocol import BackingQueue
 from forebay.store.backing.run import Run
 
 UNCERTAIN_MARK = NOT_A_GAP + b"uncertain:"
-"""Followed by one byte, the priority. The value is the next sequence number at the last crash or failover."""
+"""Name prefix of the counters in a queue's index that record which delivery counts a crash may have lost.
+
+The rest of the name is one byte with the priority level. The value is that level's next sequence number at the last
+crash or failover. Messages below it may have been delivered more often than recorded.
+"""
 HANDOVER_MARK = NOT_A_GAP + b"handover"
-"""The value is the epoch of a primary that has delivered nothing after it set this mark."""
+"""Name of the counter in the queue's index which records that a primary handed over in an orderly way.
+
+Its value is that primary's epoch. The primary delivers nothing after setting it, so its successor can trust the stored
+delivery counts.
+"""
 UNKNOWN = -1
-"""Stands for the number of earlier deliveries of a message that has none on record, but may have had one."""
+"""Delivery count for a message that has no earlier delivery on record, but may have had one."""
 
 
 def restore_bounds(backing: BackingQueue, *, crashed: bool, epoch: int) -> list[int]:
-    """Return the sequence number of each level below which counts may be too low; empty if all are exact.
+    """Return, for each priority level, the sequence number below which delivery counts may be too low.
 
-    Call it when the queue starts. `epoch` is the primary's, or 0 without mirrors. The bounds are kept as marks, so
-    that they outlast a clean restart.
+    A crash or failover can lose recent delivery counts. The result is empty if all counts are exact. Call it when the
+    queue starts. `epoch` is the current primary's epoch, or 0 if the Store has no mirrors. The result is stored with
+    the queue, so that it survives a later clean restart.
     """
     marks = backing.marks()
     if epoch and marks.get(HANDOVER_MARK) != epoch - 1:

@@ -1,7 +1,10 @@
-"""After a queue starts, keeps the messages that may be running jobs away from workers that do not name them. No I/O.
+"""After a queue restarts, holds back the messages that consumers may still be processing. No I/O.
 
-Owners are not stored. After a clean stop, every delivered message has a delivery count. After a crash, any message may
-have been delivered. The wait begins with the first worker, because clients cannot reach a pod as soon as it starts.
+This gives workers, which are consumers that resume their work after a reconnect, time to ask for these messages. The
+queue does not store which worker had which message. After a clean stop, it holds back the messages with a delivery
+count above 0. After a crash, the counts may be missing, so any message may be held back.
+
+The wait begins when the first worker connects, because clients cannot reach a pod immediately after it starts.
 """
 
 from collections.abc import Iterable, Sequence
@@ -13,11 +16,18 @@ from forebay.store.backing.run import Run, Span
 from forebay.store.queueing.queue_core import QueueCore
 
 FIRST_WORKER_SECONDS = 60.0
-"""A queue that gets its first worker later than this after its start does not wait for others."""
+"""Seconds after a queue's start during which workers from before the restart are expected to reconnect.
+
+If the first worker connects within this time, the queue briefly holds back messages for the other workers.
+"""
 
 
 class UnownedMessages:
-    """Messages are held here only once a worker would have got them. Other consumers may still take them."""
+    """The messages that a restarted queue holds back because a disconnected worker may be processing them.
+
+    A worker is a consumer that resumes its work after a reconnect. A message is held back only at the moment when it
+    would be delivered to a worker. Ordinary consumers may still receive it.
+    """
 
     __slots__ = ("_core", "_ends", "_started_at", "_uncertain_below", "first_repeated", "held", "until")
 
@@ -25,52 +35,73 @@ class UnownedMessages:
         self._core = core
         self._started_at = -inf
         self._ends: Sequence[int] = ()
-        """The next sequence number of each level at the start."""
+        """The next sequence number of each priority level at the time when the queue started.
+
+        Only a message with a lower number can have been delivered to a worker before that start.
+        """
         self._uncertain_below: Sequence[int] = ()
         self.until: float | None = None
-        """The monotonic time at which the wait ends; None outside it."""
+        """The monotonic time at which the wait for reconnecting workers ends; None outside that wait."""
         self.held: dict[int, Span] = {}
-        """Single messages by position."""
+        """The messages kept back for workers that may still be processing them, by queue position."""
         self.first_repeated: float = inf
-        """The lowest position that has been delivered although a crash or restore may have undone its removal."""
+        """The lowest queue position delivered since the start whose message may have been acknowledged before.
+
+        A crash or a restore can undo an acknowledgement, so that the message is processed again. The value is infinite
+        if there has been no such delivery.
+        """
 
     def restore(self, uncertain_below: Sequence[int]) -> None:
-        """Note that the queue has started, with this result of `restore_bounds`."""
+        """Record which messages exist at the queue's start, since workers may still be processing them.
+
+        `uncertain_below` has, for each priority level, the sequence number below which delivery counts may be too low.
+        """
         self._uncertain_below = uncertain_below
         self._ends = [level.next_seq for level in get_levels(self._core.backing)]
         if self._ends and len(self._core.backing):
             self._started_at = self._core.clock.monotonic()
 
     def begin_wait(self, seconds: float) -> None:
-        """Begin the wait, if a worker that has just arrived is the first."""
+        """Start holding back messages for `seconds`, so that workers from before the queue's restart can reconnect.
+
+        Call it whenever a worker connects. Only the first call has an effect, and only within `FIRST_WORKER_SECONDS` of
+        the queue's start.
+        """
         now = self._core.clock.monotonic()
         if now < self._started_at + FIRST_WORKER_SECONDS:
             self.until = now + seconds
         self._started_at = -inf
 
     def end_wait(self) -> None:
-        """Let any worker have the messages."""
+        """Stop waiting for workers to reconnect, and requeue the messages that were kept back for them."""
         self.until = None
         self.release()
 
     def includes(self, message: Run) -> bool:
-        """Return whether a fetched message has to wait for the worker that may be running it."""
+        """Return whether a fetched message must be held back, because a disconnected worker may be processing it."""
         is_old = self.until is not None and message.first < self._ends[message.level]
         return is_old and self.may_have_been_delivered(message)
 
     def may_have_been_delivered(self, message: Run) -> bool:
-        """Return False if it is certain that no consumer has had a single message."""
+        """Return whether any consumer may have received this message. False means that certainly none has."""
         return bool(delivery_count(message)) or not self._ends or self._has_no_record(message)
 
     def _has_no_record(self, run: Run) -> bool:
-        """Return whether a run begins with a message whose deliveries may have left no count."""
+        """Return whether the first message in `run` may have been delivered although its delivery count is 0.
+
+        That is possible if a crash may have lost the count, or if the queue's delivery limit is 1.
+        """
         # With a limit of 1, a prefetched delivery is not recorded, because it would use up the only attempt.
         if self._core.spec.delivery_limit == 1:
             return True
         return bool(self._uncertain_below) and run.first < self._uncertain_below[run.level]
 
     def note_delivered(self, runs: Iterable[Run]) -> bool:
-        """Update `first_repeated`, and return whether it has changed."""
+        """Update `first_repeated` for messages that are being delivered, and return whether it has changed.
+
+        It changes if one of them may already have been delivered before a crash, and is the earliest such message so
+        far.
+        """
         before = self.first_repeated
         for run in runs:
             if self._ends and run.first < self._ends[run.level] and self._has_no_record(run):
@@ -78,23 +109,29 @@ class UnownedMessages:
         return self.first_repeated < before
 
     def hold(self, message: Run) -> None:
-        """Keep a fetched message, whose fetch then does not count as a delivery."""
+        """Hold back a fetched message, in case the worker that was processing it reconnects.
+
+        The message's delivery count is reset to what it was before the fetch.
+        """
         backing = self._core.backing
         if message.counted:
             set_deliveries(backing, message.span, delivery_count(message))
         self.held[backing.position(message.span)] = message.span
 
     def release(self) -> None:
-        """Make the held messages ready again."""
+        """Requeue the messages that were kept back for workers that may reconnect."""
         if self.held:
             self._core.backing.requeue(self.take())
 
     def take(self) -> list[Span]:
-        """Remove and return the held messages, last first, which is the cheapest order for a requeue."""
+        """Remove and return the messages that were kept back for workers that may reconnect.
+
+        They are in descending order, which is the cheapest for a requeue.
+        """
         held, self.held = self.held, {}
         return [held[position] for position in sorted(held, reverse=True)]
 
 
 def delivery_count(message: Run) -> int:
-    """Return the number of earlier deliveries of a single message."""
+    """Return how many times a message has been delivered before. `message` is a batch of exactly one message."""
     return message.deliveries[0] if message.deliveries else 0

@@ -6,30 +6,40 @@ from collections.abc import Iterator, Sequence
 from itertools import compress, repeat
 
 MESSAGE_BYTES = 100
-"""Estimated memory for one waiting message, including removed entries and its range in the backing queue."""
+"""Estimated bytes of memory for tracking one message that waits for its ordering key.
+
+It allows for table entries that are removed but not yet freed, and for the bookkeeping in the queue's storage.
+"""
 NEVER = (1 << 64) - 1
 MIN_COMPACTED = 64
 
 
 class KeyLine:
-    """The messages of one key that the queue has examined, and that have not left it."""
+    """The state of one ordering key: how many messages block it, and which messages wait for it.
+
+    It covers only the messages that the queue has examined so far, and that are still in the queue.
+    """
 
     __slots__ = ("holders", "key", "since", "waiting")
 
     def __init__(self, key: str, since: float) -> None:
         self.key = key
         self.holders = 0
-        """Messages that have the key's turn. Only those delivered before the queue had the key can share it."""
+        """Number of messages that currently block this ordering key.
+
+        It exceeds 1 only for messages that were delivered before the queue had an ordering key.
+        """
         self.since = since
-        """The monotonic time at which the turn began."""
+        """The monotonic time since which the current message has blocked later ones with this ordering key."""
         self.waiting = array("q")
-        """The numbers of the others, ascending."""
+        """The numbers of the messages that wait for this ordering key, ascending."""
 
 
 class WaitingMessages:
-    """A table of the waiting messages of all keys, ordered by their number.
+    """A table of the messages that wait for an earlier message with the same ordering key.
 
-    A removed entry stays, without its line, until half of the table is removed. So a removal moves no others.
+    It is sorted by message number. Removing a message only marks its entry as deleted, so that no other entries have to
+    move. The table is compacted once half of its entries are deleted.
     """
 
     def __init__(self) -> None:
@@ -38,16 +48,19 @@ class WaitingMessages:
         self._expiries = array("Q")
         self._lines: list[KeyLine | None] = []
         self._start = 0
-        """All entries before this one are removed."""
+        """The table index at which a search for the oldest waiting message starts. All earlier entries are deleted."""
         self.count = 0
         self.size_bytes = 0
         self.soonest = 0
-        """Lower bound on the earliest expiry in Unix milliseconds; 0 for none."""
+        """The earliest time at which one of the waiting messages may expire, in Unix milliseconds.
+
+        The real expiry can be later. 0 means that none expires.
+        """
 
     def extend(
         self, first: int, sizes: Sequence[int], expiries: Sequence[int] | None, lines: Sequence[KeyLine]
     ) -> None:
-        """Add consecutive messages to the table and to their lines. An expiry of 0 means never."""
+        """Add consecutive messages to the table and to the waiting lists of their keys. An expiry of 0 means never."""
         if self._numbers and first <= self._numbers[-1]:
             for at, line in enumerate(lines):
                 self._insert(first + at, sizes[at], expiries[at] if expiries else 0, line)
@@ -72,17 +85,17 @@ class WaitingMessages:
         insort(line.waiting, number)
 
     def size_of(self, number: int) -> int:
-        """Return the size of a waiting message."""
+        """Return the size in bytes of a message that waits for its ordering key, given its message number."""
         return self._sizes[bisect_left(self._numbers, number)]
 
     def line_of(self, number: int) -> KeyLine:
-        """Return the line of a waiting message."""
+        """Return the waiting list of a message's ordering key."""
         line = self._lines[bisect_left(self._numbers, number)]
         assert line is not None  # noqa: S101 - `_insert` puts it before a removed entry with the same number
         return line
 
     def remove(self, number: int) -> KeyLine:
-        """Remove a waiting message from the table and from its line, and return the line."""
+        """Remove a message from the table and from the waiting list of its ordering key, and return that list."""
         at = bisect_left(self._numbers, number)
         line = self._lines[at]
         assert line is not None  # noqa: S101 - `_insert` puts it before a removed entry with the same number
@@ -105,20 +118,29 @@ class WaitingMessages:
         self._start = 0
 
     def oldest(self) -> Iterator[int]:
-        """Yield the numbers, ascending. The table must not change meanwhile."""
+        """Yield the message numbers of all messages that wait for their ordering key, lowest first.
+
+        The table must not change during the iteration.
+        """
         while self._start < len(self._lines) and not self._lines[self._start]:
             self._start += 1
         return (self._numbers[at] for at in range(self._start, len(self._lines)) if self._lines[at])
 
     def newest(self) -> Iterator[int]:
-        """Like `oldest`, descending."""
+        """Yield the message numbers of all messages that wait for their ordering key, highest first.
+
+        The table must not change during the iteration.
+        """
         return compress(reversed(self._numbers), reversed(self._lines))
 
     def expired(self, now_ms: int) -> Iterator[int]:
-        """Like `oldest`, for the messages that have expired."""
+        """Yield the numbers of the messages that have expired while waiting for their ordering key, ascending.
+
+        Do not add or remove messages during the iteration.
+        """
         return compress(self._numbers, map(now_ms.__ge__, self._expiries))
 
     def refresh_soonest(self) -> None:
-        """Make `soonest` exact."""
+        """Recompute `soonest`, the earliest expiry among the messages that wait for their ordering key."""
         soonest = min(self._expiries, default=NEVER)
         self.soonest = 0 if soonest == NEVER else soonest

@@ -1,1 +1,1 @@
-"""The path of a published message: routing, deduplication, admission and its confirm."""
+"""Handles published messages: routes them, drops duplicates, applies queue limits and sends confirms."""

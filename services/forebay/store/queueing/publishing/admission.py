@@ -1,11 +1,15 @@
-"""Decides which messages of a batch a queue accepts. Has no side effects, so all queues can be asked first.
+"""Decides which messages of a published batch a queue accepts.
 
-- A message with a TTL of 0 expires unless a consumer can take it now. If the queue has a dead-letter target, it is
-  stored first, so that its dead letter cannot be lost.
-- A full queue that refuses publishers takes the leading messages that fit, so that no smaller one overtakes. Those
-  that consumers can take at once need no room.
-- A message above the whole size limit is refused alone, because no retry can help it.
-- A message that repeats the ID of a refused one is refused too, since the queue has neither.
+The decision has no side effects, so all target queues can be asked before any of them stores a message.
+
+- A message with a TTL of 0 expires unless a consumer can take it now. If the queue has a dead-letter target, the
+  message is stored first, so that its dead letter cannot be lost.
+- A queue that refuses overflow accepts messages up to the first that does not fit. It refuses the later ones too, so
+  that a smaller message cannot overtake. Messages that consumers can take at once need no room.
+- A message that is larger than the queue's whole size limit can never fit. A queue that refuses overflow refuses it
+  without affecting the later messages.
+- A message with the same ID as a refused one is refused too. It cannot count as a duplicate, because the queue has
+  stored neither.
 """
 
 from collections.abc import Mapping, Sequence, Set
@@ -20,41 +24,69 @@ from forebay.store.queueing.spec import QueueSpec
 
 @dataclass(slots=True)
 class Admission:
-    """A batch's positions, divided into `kept`, `duplicates`, `repeated`, `expired`, `refused` and `reused`."""
+    """A queue's decision on which messages of a published batch it accepts, refuses or treats as duplicates.
+
+    Messages are identified by their positions in the batch.
+    """
 
     kept: Sequence[int]
     duplicates: Sequence[int] = ()
-    """Already accepted from this publisher."""
+    """Indexes in the published batch of the duplicates.
+
+    These are the messages that the queue has already accepted from this publisher.
+    """
     expired: Sequence[int] = ()
-    """Have a TTL of 0, and no consumer can take them now."""
+    """Positions of the messages that have a TTL of 0, and that no consumer can take now."""
     refused: Sequence[int] = ()
     reason: str = ""
     """Reason for the refusal."""
     oversized: Sequence[int] = ()
-    """Those of `refused` that exceed the queue's whole size limit, so that a retry cannot succeed."""
+    """Positions of the refused messages that exceed the queue's whole size limit, so that a retry cannot succeed."""
     broken: bool = False
-    """The queue is not running, so a retry may succeed."""
+    """Whether the refusal is because the queue is not running, so that a retry may succeed."""
     host_full: bool = False
-    """The virtual host may store no more, so nothing that is refused becomes a dead letter."""
+    """Whether messages were refused because their virtual host has reached its storage limit.
+
+    In that case, the refused messages are not dead-lettered.
+    """
     overdue: Set[int] = frozenset()
-    """Those of `kept` that have expired on arrival. They are stored so that their dead letters cannot be lost."""
+    """Indexes in the published batch of the messages that expire on arrival, but are still enqueued.
+
+    They are stored first and then dead-lettered, so that they cannot be lost.
+    """
     passing: Set[int] = frozenset()
-    """Those of `kept` that the queue only passes on to connected subscribers, so that they do not count as stored."""
+    """Positions in the batch of accepted messages that are only relayed to connected MQTT subscribers.
+
+    These messages do not count as stored.
+    """
     forwarded: Set[int] = frozenset()
-    """Those of `passing` that have such a subscriber. In a move, only an addressee counts."""
+    """Positions in the batch of the messages that are not stored, but reach a connected MQTT subscriber.
+
+    If the publisher is a forwarder such as a Shovel, a subscriber counts only if the message is addressed to it. It
+    does not count if it merely watches the topic through a wildcard.
+    """
     reused: Sequence[int] = ()
-    """Refused because the queue has stored a different message under their number."""
+    """Positions of the messages refused because the queue has stored a different one under their sequence number."""
     repeated: Mapping[int, int | None] | None = None
-    """Have the ID of an earlier message; see `MessageIds.repetitions`."""
+    """The messages of the published batch that are duplicates by message ID, keyed by their index in the batch.
+
+    `MessageIds.repetitions` describes the values.
+    """
 
     def refuse(self, reasons: Mapping[int, str]) -> None:
-        """Refuse some of `kept` after all, given by their positions."""
+        """Refuse some messages of a published batch that the queue had decided to accept.
+
+        `reasons` maps the index of each such message in the batch to the reason.
+        """
         self.kept = [at for at in self.kept if at not in reasons]
         self.refused = sorted([*self.refused, *reasons])
         self.reason = next(iter(reasons.values()))
 
     def refuse_repetitions(self) -> None:
-        """Refuse the messages that repeat the ID of one in `refused`. Call it once nothing else can be refused."""
+        """Refuse each message that has the same message ID as an earlier, refused message of the batch.
+
+        Call it last, after all other reasons for a refusal have been applied.
+        """
         if not (repeated := self.repeated):
             return
         refused = set(self.refused)
@@ -65,8 +97,11 @@ class Admission:
 def apply_limits(
     admission: Admission, spec: QueueSpec, incoming: IncomingBatch, *, depth: QueueDepth, demand: int
 ) -> None:
-    """Expire or refuse those of `kept` that the queue cannot take.
+    """Apply a queue's length limits and zero TTLs to a published batch, and update `admission`.
 
+    Messages that do not fit are marked as refused, unless the queue drops its oldest messages to make room. Those with
+    a TTL of 0 that no consumer can take are marked as `expired`, or as `overdue` if they must be dead-lettered. They
+    are not marked so in an internal queue, or if they count as overflow; see `QueueRules.overflows_before_expiry`.
     `demand` is the number of deliveries that consumers can accept now.
     """
     zero_ttl = with_zero_ttl(spec.ttl_ms, incoming.ttls, admission.kept)

@@ -1,4 +1,8 @@
-"""Weighted consistent hashing: a new member takes values only for itself, and the order of joining is irrelevant."""
+"""Weighted consistent hashing, which distributes values among members.
+
+When a member joins, values move only to that member, and never between the others. The result does not depend on the
+order in which the members joined.
+"""
 
 from array import array
 from bisect import bisect_left
@@ -9,27 +13,43 @@ from typing import Generic, TypeVar
 
 T = TypeVar("T")
 _POINTS = Struct(">32Q")
-"""The places of a member on a ring."""
+"""Binary layout that splits a hash into 32 integers, the places of one member on the consistent-hash ring."""
 _PROBES = Struct(">8Q")
-"""The places of a value. Several even out the gaps between the members, which therefore need few points."""
+"""Struct that splits a value's hash into 8 positions (probes) on the hash ring.
+
+Looking up several positions evens out the distribution, so each member needs only a few points on the ring.
+"""
 _CIRCUMFERENCE = 1 << 64
 MAX_WEIGHT_DIGITS = 9
 
 
 def weight_of(key: str) -> int:
-    """Return the weight in a binding's routing key, or 0 if it has none."""
+    """Parse the routing key of a binding to a consistent-hash exchange as the binding's weight.
+
+    Return 0 if the key is not a valid number.
+    """
     return int(key) if key.isascii() and key.isdigit() and len(key) <= MAX_WEIGHT_DIGITS else 0
 
 
 class HashRings(Generic[T]):
-    """Assigns a value to the member with the least distance per weight. That must stay the same in all releases."""
+    """Assigns each value to one of several weighted members, using consistent hashing.
+
+    Each member has points on a hash ring. A value goes to the member for which its distance to the next point, divided
+    by the member's weight, is smallest. The assignment must stay the same in all releases.
+    """
 
     def __init__(self) -> None:
         self._rings: dict[int, tuple[array[int], list[T]]] = {}
-        """For each weight: ascending points, and the member of each."""
+        """One hash ring for each distinct member weight.
+
+        A ring is a pair: its points in ascending order, and the member that owns each point.
+        """
 
     def add(self, member: T, name: str, weight: int) -> None:
-        """Add a member. Of those with the same name, only the heaviest gets values."""
+        """Add a member, placing it on the hash ring by the hash of `name`.
+
+        Members with the same name get the same points, so only the one with the highest weight is assigned values.
+        """
         points, members = self._rings.setdefault(weight, (array("Q"), []))
         for point in _points(name):
             at = bisect_left(points, point)
@@ -37,7 +57,7 @@ class HashRings(Generic[T]):
             members.insert(at, member)
 
     def remove(self, member: T, name: str, weight: int) -> None:
-        """Undo `add`."""
+        """Remove a member that was added with this name and weight."""
         points, members = self._rings[weight]
         for point in _points(name):
             at = members.index(member, bisect_left(points, point))
@@ -46,7 +66,7 @@ class HashRings(Generic[T]):
             del self._rings[weight]
 
     def owner(self, value: bytes) -> T | None:
-        """Return the member for a value, or None if there are none."""
+        """Return the ring member to which consistent hashing assigns `value`, or None if there are no members."""
         probes = _PROBES.unpack(blake2b(value).digest())
         least = inf
         owner = None

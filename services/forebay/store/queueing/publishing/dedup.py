@@ -14,9 +14,15 @@ from forebay.store.queueing.publishing.incoming_batch import IncomingBatch
 from forebay.store.queueing.publishing.pending_confirm import Fault
 
 REMEMBERED_RUNS = 2048
-"""The latest runs of consecutive numbers that stay apart for a publisher that numbers its messages itself."""
+"""Number of ranges of consecutive sequence numbers that a queue remembers per publisher, to find duplicates.
+
+It applies to publishers that give each message an explicit sequence number. The most recent ranges are kept.
+"""
 NAME_BYTES, GAP_BYTES = 200, 350
-"""Estimated memory, in the queue and its index, of each entry for a publisher and of each gap, without the name."""
+"""Estimated bytes of memory per publisher entry, and per range of missing sequence numbers.
+
+Both include the copy in the queue's index, but not the publisher's name.
+"""
 
 NUMBER_REUSED = Fault(
     "this publisher name has already used the number for a different message: "
@@ -26,26 +32,38 @@ NUMBER_REUSED.code = StatusCode.ALREADY_EXISTS.value[0]
 
 
 class PublisherSequences:
-    """The highest number taken from each publisher, and the gaps below it.
+    """Tracks which sequence numbers a queue has accepted from each publisher, in order to detect duplicates.
 
-    Skipped numbers become a gap unless they are known to have gone to other queues, that is, unless they passed in the
-    current stream while this queue was running and refused nothing. mark: writes a mark to the queue's index.
+    It keeps each publisher's highest number, and the ranges of missing numbers (gaps) below it. A message whose number
+    is in a gap is not a duplicate.
+
+    Skipped numbers are not recorded as a gap if their messages are known to have gone to other queues. That is known if
+    they were sent on the publisher's current stream while this queue was running and refused nothing.
+
+    The `mark` argument is a function that stores a named counter in the queue's index.
     """
 
     def __init__(self, mark: Callable[[bytes, int], None]) -> None:
         self._forgotten = 0
         self._mark = mark
         self._max_name_length = 0
-        """Length of the longest name so far."""
+        """Length in bytes of the longest publisher name seen so far. It is used to estimate memory use."""
         self._highest: dict[bytes, int] = {}
         self._unwritten: dict[bytes, int] = {}
         self._gaps = SequenceGaps(mark)
         self._fingerprints = Fingerprints(mark)
         self._refused: dict[bytes, int] = {}
-        """Highest refused number, or -1, of each publisher that was seen since `interrupt` or the start."""
+        """For each publisher, the highest sequence number that the queue has refused, or -1 if it has refused none.
+
+        A publisher is listed only if it has published since the queue started, and since the last call of `interrupt`.
+        """
 
     def restore(self, marks: Mapping[bytes, int], unmarked: Sequence[tuple[bytes, int]]) -> None:
-        """Load the marks, and the publisher and number of each message that was stored after them."""
+        """Load the publishers' sequence numbers from `marks`, the named counters in the queue's index.
+
+        `unmarked` has the publisher and sequence number of each message that was stored after those counters were
+        written.
+        """
         for name, number in (*marks.items(), *unmarked):
             if not name.startswith(PINNED):
                 self._highest[name] = max(number, self._highest.pop(name, -1))
@@ -63,19 +81,21 @@ class PublisherSequences:
 
     @property
     def memory_bytes(self) -> int:
-        """Estimated memory of this state, and of its marks in the index."""
+        """Estimated memory of this state, including the copy that the queue's index keeps."""
         entries = len(self._highest) + len(self._refused)
         gap_bytes = len(self._gaps) * (GAP_BYTES + self._max_name_length)
         return entries * (NAME_BYTES + self._max_name_length // 2) + gap_bytes + self._fingerprints.memory_bytes
 
     def highest(self, name: bytes) -> int | None:
-        """Return the highest number taken from a publisher, or None."""
+        """Return the highest sequence number accepted from a publisher, or None."""
         return self._highest.get(name)
 
     def forget_oldest(self, max_bytes: int) -> None:
-        """Forget the least recently used publishers, but not the last one, until `memory_bytes` is within a limit.
+        """Drop deduplication state until it uses at most `max_bytes` of memory.
 
-        Older fingerprints go first, because a queue cannot notice any duplicate of a publisher that it has forgotten.
+        Older message checksums are dropped first. Only then are whole publishers forgotten, because the queue then
+        detects none of their duplicates. The least recently used publishers go first, and the most recent one always
+        stays.
         """
         self._fingerprints.shrink(max_bytes // 2)
         for name in [name for name in self._refused if name not in self._highest]:
@@ -96,12 +116,12 @@ class PublisherSequences:
         self._forgotten += 1
 
     def take_forgotten(self) -> int:
-        """Return the number of publishers that were forgotten since the last call."""
+        """Return how many publishers have had their deduplication state dropped since the last call."""
         forgotten, self._forgotten = self._forgotten, 0
         return forgotten
 
     def duplicates(self, incoming: IncomingBatch, positions: Sequence[int]) -> Set[int]:
-        """Return those of a batch's positions whose messages the queue has taken before."""
+        """Return the positions in a batch of the messages whose sequence numbers the queue already has."""
         if incoming.numbers:
             return self.known_numbers(incoming.origin_name, incoming.numbers, positions)
         found: set[int] = set()
@@ -111,7 +131,10 @@ class PublisherSequences:
         return found
 
     def verify(self, incoming: IncomingBatch, known: Set[int]) -> tuple[Set[int], Set[int]]:
-        """Return those of `duplicates` that are repetitions, and those that reuse the number of another message."""
+        """Compare presumed duplicates with the stored checksums of their sequence numbers.
+
+        Returns the positions of the true duplicates, and of the messages that reuse another message's sequence number.
+        """
         new: set[int] = set()
         reused: set[int] = set()
         for name, positions, messages in incoming.fingerprints(sorted(known)):
@@ -127,7 +150,11 @@ class PublisherSequences:
         return known - new - reused, reused
 
     def record(self, admitted: Admission, incoming: IncomingBatch, origin_first: int) -> None:
-        """Note what the queue takes and refuses of a batch. `origin_first` is the `stream_first` of its origin."""
+        """Record the sequence numbers of the messages in a batch that the queue has accepted or refused.
+
+        `origin_first` is used only if the batch gives an explicit number for each message. It has the meaning that
+        `stream_first` has in `take`.
+        """
         taken = sorted([*admitted.kept, *admitted.expired]) if admitted.expired else admitted.kept
         if incoming.messages.verified:
             for name, _, messages in incoming.fingerprints(taken):
@@ -150,21 +177,30 @@ class PublisherSequences:
             self.refuse(run.numbering.key, run.base + own[-1])
 
     def known(self, name: bytes, first: int, positions: Sequence[int]) -> Set[int]:
-        """Return the positions of a batch's duplicates. `first` is the number of the message at position 0."""
+        """Return those of `positions`, which are indexes into a batch, whose messages are duplicates.
+
+        `name` is the publisher, and `first` the sequence number of the batch's first message.
+        """
         highest = self._highest.get(name, -1)
         if highest < first:
             return frozenset()
         return {at for at in positions if first + at <= highest and not self._gaps.contains(name, first + at)}
 
     def known_numbers(self, name: bytes, numbers: Sequence[int], positions: Sequence[int]) -> Set[int]:
-        """Like `known`, for a batch that has a number for each position."""
+        """Return those of `positions`, which are indexes into a batch, whose messages are duplicates.
+
+        `name` is the publisher, and `numbers` has the sequence number of each message in the batch.
+        """
         known = self.known(name, 0, [numbers[at] for at in positions])
         return {at for at in positions if numbers[at] in known} if known else known
 
     def take_numbers(
         self, name: bytes, numbers: Sequence[int], stream_first: int = 0, untaken: Sequence[int] = (), *, ordered: bool
     ) -> None:
-        """Like `take`, for ascending numbers. Unless they are `ordered`, every skipped number may still arrive."""
+        """Record that the queue has accepted the messages with these ascending sequence numbers from a publisher.
+
+        Unless `ordered` is set, the numbers that were skipped are recorded as missing, because they may still arrive.
+        """
         if ordered or not numbers:
             self.take(name, 0, numbers, stream_first, untaken)
         else:
@@ -174,22 +210,36 @@ class PublisherSequences:
         self._gaps.keep_latest(name, REMEMBERED_RUNS)
 
     def interrupt(self) -> None:
-        """Note that the queue may have missed messages that it would take now."""
+        """Record that the queue may have missed messages, for example because its bindings have changed.
+
+        Normally, a gap in a publisher's sequence numbers is assumed to be messages that were routed to other queues.
+        After this call, the next gap is recorded as missing messages.
+        """
         self._refused.clear()
 
     def refuse(self, name: bytes, number: int) -> None:
-        """Note the highest refused number of a batch, for later calls of `take`."""
+        """Record that the queue has refused a publisher's message with this sequence number.
+
+        Pass the highest refused number of a batch. `take` later records it as missing, so that a retry is not a
+        duplicate.
+        """
         if number > self._highest.get(name, -1):
             self._note_refused(name, number)
 
     def take(
         self, name: bytes, first: int, positions: Sequence[int], stream_first: int, untaken: Sequence[int] = ()
     ) -> None:
-        """Note messages of a batch, in order, before they are written to the index.
+        """Record the sequence numbers of the messages that the queue accepts from one publisher's batch.
 
-        first: number of the message at position 0. stream_first: number that the publisher's stream began with, or
-        that follows the last message of its earlier batches that no queue took. untaken: ascending numbers of this
-        batch that no queue took or that this one refused.
+        Call it before those messages are written to the index. `positions` are their positions in the batch, and
+        `first` is the sequence number of the message at position 0.
+
+        Two arguments say which skipped numbers may be sent again, and so must not count as duplicates:
+
+        - Numbers below `stream_first`. It is the first number of the publisher's stream or, if higher, the number after
+          the last message of an earlier batch that no queue accepted.
+        - The ascending numbers in `untaken`. They belong to the messages in this batch that no queue accepted, or that
+          this queue refused.
         """
         if not positions:
             return
@@ -224,6 +274,9 @@ class PublisherSequences:
             del self._refused[next(iter(self._refused))]
 
     def take_marks(self) -> dict[bytes, int]:
-        """Return the marks to write after the messages, once."""
+        """Return and clear the pending updates of the deduplication counters, by counter name.
+
+        The caller must write them to the queue's index after the messages that they cover.
+        """
         marks, self._unwritten = self._unwritten, {}
         return self._gaps.take_removals() | marks

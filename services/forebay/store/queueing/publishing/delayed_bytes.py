@@ -1,4 +1,7 @@
-"""Attributes the delayed messages, which wait in one queue, to their virtual hosts. No I/O."""
+"""Tracks the total size of each virtual host's delayed messages. No I/O.
+
+This is needed because the delayed messages of all virtual hosts wait in one shared queue.
+"""
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
@@ -9,18 +12,25 @@ from forebay.util.qualified_names import split
 
 
 class DelayedBytes:
-    """A message counts from its entry into the queue until it has been passed on or dropped."""
+    """The size of each virtual host's delayed messages.
+
+    A message counts from its entry into the queue until it has been passed on or dropped.
+    """
 
     def __init__(self) -> None:
         self.by_host: Counter[str] = Counter()
 
     def add(self, contents: Iterable[bytes]) -> None:
-        """Count stored messages."""
+        """Add the sizes of serialized messages that enter the delay queue to their virtual hosts' totals."""
         for host, size in map(_charge, map(pb.Message.FromString, contents)):
             self.by_host[host] += size
 
     def release_with(self, due: Sequence[pb.Message], forwarded: Forwarded) -> None:
-        """Stop counting the messages that leave, once their outcomes are final."""
+        """Subtract delayed messages from their virtual hosts' totals when they leave the delay queue.
+
+        `due` has the messages whose delay has ended, and `forwarded` is the result of sending them on. The totals
+        change once that result is final, and only for the messages that need no retry.
+        """
         charges = list(map(_charge, due))
 
         def release() -> None:
@@ -31,14 +41,21 @@ class DelayedBytes:
         forwarded.listeners.append(release)
 
     def measure(self, queue_bytes: int) -> Counter[str]:
-        """Return the bytes by virtual host. After a purge or a crash, they are cut down to what the queue holds."""
+        """Return the bytes of delayed messages by virtual host.
+
+        If they add up to more than `queue_bytes`, as after a purge or a crash, they are first scaled down to that
+        total.
+        """
         if (total := self.by_host.total()) > queue_bytes:
             self.by_host = Counter({host: size * queue_bytes // total for host, size in self.by_host.items()})
         return +self.by_host
 
 
 def _charge(message: pb.Message) -> tuple[str, int]:
-    """Leave out the fields that the Store sets, which differ between a message's entry and its exit."""
+    """Return the virtual host that a delayed message counts toward, and the size with which it counts.
+
+    The size leaves out the fields that the Store sets, because they change while the message waits.
+    """
     texts = message.address, message.exchange, message.message_id, message.reply_to, message.content_type
     size = len(message.body) + len(message.amqp_properties) + len(message.correlation_id) + sum(map(len, texts))
     return split(message.exchange)[0], size + sum(len(name) + len(value) for name, value in message.headers.items())

@@ -1,4 +1,8 @@
-"""Records which exchanges have delayed a message, and continues its routing from them when it is due. No I/O."""
+"""Routing for messages that an exchange delays because of their `x-delay` header.
+
+No I/O. The delaying exchanges are recorded in the message. When the delay is over, routing continues from those
+exchanges.
+"""
 
 from collections.abc import Callable
 
@@ -9,7 +13,10 @@ from forebay.store.queueing.publishing.topology import Topology
 
 
 def hold(topology: Topology, message: pb.Message, is_resource: Callable[[str], bool]) -> None:
-    """Prepare the copy of a message that waits in the queue of delayed messages."""
+    """Prepare a message with an `x-delay` header to wait in the Store's queue of delayed messages.
+
+    The delay and the names of the exchanges that apply it are written into the message.
+    """
     message.ClearField("held")  # A publisher must not choose the exchanges.
     message.retain = False
     origin = message.exchange if message.HasField("exchange") else None
@@ -25,7 +32,11 @@ def hold(topology: Topology, message: pb.Message, is_resource: Callable[[str], b
 
 
 def release(topology: Topology, message: pb.Message) -> tuple[str, ...] | None:
-    """Return the queues of a message that is due, or None if it is to be routed like a new one."""
+    """Return the target queues of a delayed message whose delay has ended.
+
+    Routing continues from the exchanges that delayed it. Returns None if the message has no record of those exchanges,
+    and must be routed like a new message.
+    """
     origin = topology.exchanges.get(message.exchange)
     if not message.HasField("held"):
         if origin and origin.delayed:  # as stored by release 0.3.0

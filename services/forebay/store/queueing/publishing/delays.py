@@ -8,7 +8,10 @@ HEADER = "x-delay"
 
 
 def requested_ms(message: pb.Message) -> int:
-    """Return the delay that a message asks of a delayed exchange; 0 unless it is a positive number within the limit."""
+    """Return the delay in milliseconds that a message's `x-delay` header requests.
+
+    The result is 0 unless the header is a positive number of at most `MAX_DELAY_MS`.
+    """
     if HEADER not in message.headers:
         return 0
     try:
@@ -19,7 +22,7 @@ def requested_ms(message: pb.Message) -> int:
 
 
 def mark_elapsed(message: pb.Message) -> None:
-    """Negate the header, so that no further exchange delays the message."""
+    """Negate a message's `x-delay` header once the delay is over, so that no exchange delays the message again."""
     if delay_ms := requested_ms(message):
         message.headers[HEADER] = str(-delay_ms)
         if message.amqp_properties:

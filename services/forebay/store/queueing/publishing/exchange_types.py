@@ -18,7 +18,7 @@ CONSISTENT_HASH = "x-consistent-hash"
 
 @dataclass(frozen=True, slots=True)
 class ExchangeSpec:
-    """Settings of one exchange. Names are qualified."""
+    """The settings of one exchange. The exchange names in it include their virtual host."""
 
     name: str
     type: str
@@ -28,7 +28,7 @@ class ExchangeSpec:
     alternate: str | None = None
     """The exchange for messages that match no binding."""
     delayed: bool = False
-    """Whether the header `x-delay` applies."""
+    """Whether the exchange delays each message by the milliseconds in its `x-delay` header."""
     hash_header: str | None = None
     hash_property: str | None = None
 
@@ -41,15 +41,18 @@ class Binding(NamedTuple):
     key: str = ""
     to_exchange: bool = False
     arguments: str = ""
-    """A JSON object with sorted keys, or empty."""
+    """The binding's arguments as a JSON object with sorted keys, or empty."""
 
 
 class _HeaderTest(NamedTuple):
     any_suffices: bool
     wanted: dict[str, str | None]
-    """None matches every value."""
+    """The headers that a message must match, as a map from header name to expected text.
+
+    None accepts any value, as long as the header is present.
+    """
     typed: dict[str, Any]
-    """The same values before their conversion to text."""
+    """The header values to match, with their original types."""
 
     @classmethod
     def of(cls, binding: Binding) -> "_HeaderTest":
@@ -91,11 +94,14 @@ class Matcher(ABC):
 
     @abstractmethod
     def remove(self, binding: Binding) -> None:
-        """Undo `add`."""
+        """Remove a binding from the index."""
 
     @abstractmethod
     def match(self, key: str, message: pb.Message, *, empty_is_word: bool) -> Iterable[Binding]:
-        """Return the bindings that select a message."""
+        """Return the bindings of this exchange that match a message with the routing key `key`.
+
+        `empty_is_word` makes an empty key count as one word, so that it matches the topic pattern `*`.
+        """
 
 
 class _DirectMatcher(Matcher):
@@ -140,7 +146,7 @@ class _TopicMatcher(Matcher):
         self._patterns.remove(binding, binding.key)
 
     def match(self, key: str, message: pb.Message, *, empty_is_word: bool) -> Iterable[Binding]:
-        return [each for each in self._patterns.queues(key) if key or empty_is_word or "*" not in each.key]
+        return [found for found in self._patterns.queues(key) if key or empty_is_word or "*" not in found.key]
 
 
 class _HeadersMatcher(Matcher):
@@ -205,11 +211,14 @@ TYPES: dict[str, Callable[[ExchangeSpec, Container[Binding]], Matcher]] = {
     "headers": lambda _, configured: _HeadersMatcher(configured),
     CONSISTENT_HASH: lambda spec, _: _HashMatcher(spec),
 }
-"""Creates the matcher of each exchange type, given the bindings that resources define."""
+"""For each exchange type, the function that creates its `Matcher`.
+
+The function takes the exchange's settings, and the bindings that are defined by Kubernetes resources.
+"""
 
 
 def discard(index: dict[Any, dict[Binding, Any]], key: object, binding: Binding) -> None:
-    """Remove a binding from an index, and its key with the last one."""
+    """Remove a binding from `index[key]`, and delete the key if no other binding is left under it."""
     del index[key][binding]
     if not index[key]:
         del index[key]

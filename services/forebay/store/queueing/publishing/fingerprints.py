@@ -1,7 +1,9 @@
-"""Remembers a checksum of each numbered message, which tells a repetition from another message with its number.
+"""Stores message checksums, to tell a true duplicate from a new message that reuses a sequence number.
 
-Old checksums are forgotten. A message under such a number is presumed to be a repetition, unless the last comparison
-for its publisher has failed. That publisher is evidently reusing numbers, and a confirm would lose its message.
+Old checksums are eventually forgotten. A message whose number has no checksum any more is presumed to be a duplicate,
+unless its publisher's last comparison found a mismatch. Such a publisher is evidently reusing numbers, and confirming
+its message as a duplicate would lose it. If a request lists each message's number explicitly, a message without a
+stored checksum is accepted as new instead; see `PublisherSequences.verify`.
 """
 
 from collections.abc import Callable, Container, Mapping, Sequence
@@ -13,55 +15,93 @@ from forebay.msgstore.queue_index.marks import REMOVED
 from forebay.store.backing.incarnation import NOT_A_GAP
 
 BLOCK_MARK = NOT_A_GAP + b"fingerprints:"
-"""Followed by `_HEADER`, the block without its outer zeros, and the publisher's name. The highest value wins."""
+"""Name prefix of the counters in the queue's index that store blocks of message checksums.
+
+The data is in the counter's name. The prefix is followed by `_HEADER`, the checksums without leading and trailing zero
+bytes, and the publisher's name. The counter's value is a version, and the highest version of a block is the valid one.
+"""
 COMPLETE_MARK = NOT_A_GAP + b"complete:"
-"""Followed by the publisher's name. The value is the number from which no fingerprint is missing; 0 if it is absent."""
+"""Name prefix of the counters that record from which sequence number on a publisher has no checksum gaps.
+
+Every stored message from that number on has a checksum. The publisher's name follows the prefix. If there is no such
+counter in the queue's index, the number is 0.
+"""
 BLOCK_NUMBERS = 64
-"""Consecutive numbers that share a mark."""
+"""Number of consecutive sequence numbers whose message checksums are stored together as one block."""
 MAX_BLOCKS = 4096
-"""Blocks of a queue, besides `KEPT_BLOCKS` for each publisher. Beyond it, those with the most lose their older ones."""
+"""Maximum number of blocks of message checksums in a queue, besides `KEPT_BLOCKS` for each publisher.
+
+Beyond it, the publishers with the most blocks lose their older ones.
+"""
 KEPT_BLOCKS = 2
-"""A publisher's first block and its latest, which a retry needs."""
+"""Number of blocks of message checksums that are always kept for each publisher.
+
+The first block detects a publisher that restarts its numbering. The latest block is needed to verify a retry.
+"""
 BLOCK_OVERHEAD = 300
-"""Estimated memory of a block in the queue and its index, without its mark's name."""
+"""Estimated bytes of memory for one block of the message checksums that verify duplicates.
+
+It covers the queue and its index. The length of the block's key in the index is counted separately.
+"""
 
 _HEADER = Struct(">QHH")
-"""The block's index, and the offset and length of its stored bytes."""
+"""Struct for the header of a stored block of message checksums.
+
+It has the block's index, and the offset and length of the part that is stored. The rest of the block is zero.
+"""
 _VALUES = Struct(f">{BLOCK_NUMBERS}I")
-"""A fingerprint for each number, which is the CRC-32 of its message, or 0."""
+"""Binary layout of the message checksums for one block of consecutive sequence numbers.
+
+Each is the CRC-32 of a message, or 0 if none is stored for that number.
+"""
 _DATA_START = len(BLOCK_MARK) + _HEADER.size
 
 
 class Verdict(Enum):
-    """How a message relates to the one that a queue has stored under its number."""
+    """The result of checking by checksum whether a message with a known sequence number is a true duplicate."""
 
     SAME = auto()
     DIFFERENT = auto()
     NEVER_STORED = auto()
     PRESUMED_SAME = auto()
-    """The fingerprint is missing, and the publisher's last comparison, if any, has matched."""
+    """The message is assumed to be a duplicate, although no checksum is stored to verify that.
+
+    This is assumed unless the last checksum comparison for its publisher found a mismatch.
+    """
     PRESUMED_DIFFERENT = auto()
 
 
 class Fingerprints:
-    """The fingerprints of one queue, as marks in its index. Each is marked ahead of its message.
+    """The checksums (fingerprints) of one queue's messages, by publisher and sequence number.
 
-    A publisher's first block is never dropped, so a program that numbers from the start again is always noticed.
+    A checksum is written to the queue's index before its message. The checksums of a publisher's first messages are
+    kept for as long as the queue remembers the publisher, so one that restarts its numbering with new messages is
+    detected.
     """
 
     def __init__(self, mark: Callable[[bytes, int], None]) -> None:
         self.memory_bytes = 0
         self._mark = mark
         self._blocks: dict[bytes, dict[int, bytes]] = {}
-        """The marks' names by publisher and index, least recently written first."""
+        """The encoded blocks of message checksums, by publisher and block index, least recently written first.
+
+        Each value is the name of the counter that stores the block in the queue's index. That name contains the
+        checksums.
+        """
         self._count = 0
         self._version = 0
         self._complete_from: dict[bytes, int] = {}
         self._diverged: set[bytes] = set()
-        """Publishers whose last comparison has failed."""
+        """The publishers whose last checksum comparison failed.
+
+        Each has sent a different message under a sequence number that the queue already had.
+        """
 
     def restore(self, marks: Mapping[bytes, int], publishers: Container[bytes]) -> None:
-        """Load the marks. A crash may have left outdated ones, and those of publishers without a message."""
+        """Load the message checksums from the queue's stored counters (`marks`).
+
+        Outdated checksums that a crash has left are deleted, and so are those of names that are not in `publishers`.
+        """
         for key in sorted((key for key in marks if key.startswith(BLOCK_MARK)), key=marks.__getitem__):
             index, _, length = _HEADER.unpack_from(key, len(BLOCK_MARK))
             self._version = marks[key]
@@ -74,9 +114,10 @@ class Fingerprints:
                 self.forget(name)
 
     def compare(self, name: bytes, messages: Sequence[tuple[int, int]], highest: int) -> list[Verdict]:
-        """Judge messages that a queue would take for duplicates, each given as its number and fingerprint.
+        """Check by checksum whether messages with already known sequence numbers are true duplicates.
 
-        `highest` is the publisher's highest number.
+        `messages` has the sequence number and checksum of each. `name` is their publisher, and `highest` its highest
+        sequence number.
         """
         blocks = self._blocks.get(name)
         if not blocks:
@@ -92,7 +133,10 @@ class Fingerprints:
         return verdicts
 
     def _has(self, name: bytes, number: int) -> bool:
-        """Return whether a number has a fingerprint. Older primaries and streams without an owner leave none."""
+        """Return whether a checksum is stored for the message with this publisher name and sequence number.
+
+        None is stored for messages that a primary of an older release accepted, or whose stream sent no owner ID.
+        """
         block = self._blocks.get(name, {}).get(number // BLOCK_NUMBERS)
         return bool(_decode(block)[number % BLOCK_NUMBERS])
 
@@ -106,7 +150,11 @@ class Fingerprints:
         return Verdict.PRESUMED_DIFFERENT if name in self._diverged else Verdict.PRESUMED_SAME
 
     def add(self, name: bytes, messages: Sequence[tuple[int, int]], highest: int | None) -> None:
-        """Note the numbers and fingerprints of new messages. `highest` is the publisher's highest number before."""
+        """Store the checksums of new messages from the publisher `name`, to verify later duplicates.
+
+        `messages` has the sequence number and checksum of each. `highest` is the publisher's highest sequence number
+        before them.
+        """
         if highest is not None and not self._has(name, highest):
             self._note_missing(name, highest + 1)
         for index, group in groupby(messages, _block_of):
@@ -122,7 +170,10 @@ class Fingerprints:
             self._trim(lambda: self._spare_blocks <= MAX_BLOCKS // 2, share)
 
     def shrink(self, max_bytes: int) -> None:
-        """Drop older blocks until `memory_bytes` is within a limit, or only `KEPT_BLOCKS` are left of each name."""
+        """Drop older message checksums until their memory is at most `max_bytes`.
+
+        Each publisher keeps at least `KEPT_BLOCKS` blocks of checksums.
+        """
         self._trim(lambda: self.memory_bytes <= max_bytes, KEPT_BLOCKS)
 
     @property
@@ -130,7 +181,7 @@ class Fingerprints:
         return self._count - KEPT_BLOCKS * len(self._blocks)
 
     def forget(self, name: bytes) -> None:
-        """Remove everything about a publisher."""
+        """Delete all stored message checksums of a publisher."""
         for key in self._blocks.pop(name, {}).values():
             self._remove(key)
         if self._complete_from.pop(name, None) is not None:
@@ -154,7 +205,10 @@ class Fingerprints:
         self.memory_bytes -= BLOCK_OVERHEAD + len(key)
 
     def _trim(self, is_enough: Callable[[], bool], at_least: int) -> None:
-        """Halve the number of blocks that a publisher may have, as often as necessary."""
+        """Drop older blocks of message checksums until the function `is_enough` returns True.
+
+        Each round halves the maximum number of blocks per publisher, but not below `at_least`.
+        """
         keep = max(map(len, self._blocks.values()), default=0)
         while keep > at_least and not is_enough():
             keep = max(keep // 2, at_least)

@@ -1,4 +1,4 @@
-"""Tracks the sequence numbers that a queue is missing below each publisher's highest, as marks in its index."""
+"""Tracks the sequence numbers that a queue lacks below each publisher's highest, and stores them in its index."""
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Mapping
@@ -10,27 +10,39 @@ from forebay.msgstore.queue_index.marks import PINNED, REMOVED
 from forebay.store.backing.incarnation import NOT_A_GAP
 
 MAX_GAPS = 10_000
-"""Gaps of a queue, not counting each publisher's first. Beyond it old gaps merge, which can only admit duplicates."""
+"""Maximum number of ranges of missing sequence numbers (gaps) per queue, besides one for each publisher.
+
+Beyond it, old gaps are merged, and the numbers between them count as missing too. That can let a duplicate through, but
+cannot drop a new message.
+"""
 
 _KEY = Struct(">cQQ")
-"""A mark's name: `PINNED`, start and stop, followed by the publisher's name."""
+"""Struct for the name of the counter that stores a range of missing sequence numbers in the queue's index.
+
+It has the prefix `PINNED`, and the range's start and stop. The publisher's name is appended to it.
+"""
 _START, _STOP = attrgetter("start"), attrgetter("stop")
 
 
 class _Gap(NamedTuple):
-    """Missing numbers, which a run of stored ones follows."""
+    """A range of a publisher's missing sequence numbers, which is followed by a range of stored ones."""
 
     start: int
     stop: int
     turn: int
-    """The value of its mark: higher if that run has received a number more recently. Release 0.5.0 writes 1."""
+    """A recency stamp for the received sequence numbers that follow this gap; higher is more recent.
+
+    It rises when that range of numbers grows, and the ranges with the lowest stamps are forgotten first. It is stored
+    as the value of the gap's counter, where release 0.5.0 always writes 1.
+    """
 
 
 class SequenceGaps:
-    """Sorted, disjoint ranges by publisher.
+    """The ranges of sequence numbers (gaps) that a queue has not received from each publisher.
 
-    A new gap is marked at once, ahead of the message that opens it. A removal is marked after the message that fills
-    it. So wherever a crash cuts the journal, no missing number looks like a stored one.
+    A new gap is written to the queue's index before the message that skips those numbers. The removal of a gap is
+    written after the message that fills it. Wherever a crash interrupts the writes, a missing message is therefore
+    never mistaken for a stored one.
     """
 
     def __init__(self, mark: Callable[[bytes, int], None]) -> None:
@@ -38,16 +50,23 @@ class SequenceGaps:
         self._gaps: dict[bytes, list[_Gap]] = {}
         self._count = 0
         self._fragmented: dict[bytes, None] = {}
-        """Publishers with several gaps, least recently changed first."""
+        """The publishers that have more than one gap in their sequence numbers, least recently changed first."""
         self._removals: dict[bytes, int] = {}
-        """The marks that are no longer needed, with their values."""
+        """The stored counters of gaps that no longer exist, which have yet to be deleted from the queue's index.
+
+        It maps each counter's name to its stored value.
+        """
         self._turn = 1
 
     def __len__(self) -> int:
         return self._count
 
     def restore(self, marks: Mapping[bytes, int], highest: Mapping[bytes, int]) -> None:
-        """Load the stored gaps. A crash may have left some that overlap, or whose message was never written."""
+        """Load the ranges of missing sequence numbers (gaps) from the counters in the queue's index.
+
+        A crash may have left overlapping gaps, which are merged. A gap beyond its publisher's `highest` number is
+        discarded, because the message that followed it was never written.
+        """
         for key in sorted(key for key, value in marks.items() if key.startswith(PINNED) and value != REMOVED):
             if key.startswith(NOT_A_GAP):
                 continue
@@ -59,24 +78,24 @@ class SequenceGaps:
                 self._add(name, _Gap(start, stop, marks[key]))
 
     def contains(self, name: bytes, number: int) -> bool:
-        """Return whether the number is in a gap."""
+        """Return whether this sequence number of the publisher `name` is recorded as missing from the queue."""
         gaps = self._gaps.get(name, [])
         at = bisect_right(gaps, number, key=_STOP)
         return at < len(gaps) and gaps[at].start <= number
 
     def add(self, name: bytes, numbers: range) -> None:
-        """Record that these numbers are missing."""
+        """Record that a range of the publisher's sequence numbers is missing from the queue."""
         self._add(name, _Gap(numbers.start, numbers.stop, self._turn))
 
     def _add(self, name: bytes, gap: _Gap) -> None:
         where, found = self._overlapping(name, range(gap.start, gap.stop))
         found.append(gap)
-        stop, turn = max((each.stop, each.turn) for each in found)
+        stop, turn = max((g.stop, g.turn) for g in found)
         self._replace(name, where, [_Gap(min(map(_START, found)), stop, turn)])
         self._trim()
 
     def fill(self, name: bytes, numbers: range) -> None:
-        """Record that these numbers have arrived."""
+        """Record that a range of the publisher's sequence numbers has arrived, and so is no longer missing."""
         where, found = self._overlapping(name, numbers)
         if found:
             rest = _Gap(found[0].start, numbers.start, self._turn), found[-1]._replace(start=numbers.stop)
@@ -84,11 +103,14 @@ class SequenceGaps:
             self._trim()
 
     def next_turn(self) -> None:
-        """Let the numbers that arrive from now on count as later than all others."""
+        """Increment the recency stamp, so that ranges which grow from now on are forgotten after all earlier ones."""
         self._turn += 1
 
     def renew(self, name: bytes, numbers: Iterable[int]) -> None:
-        """Record that the runs with these numbers have grown in this turn."""
+        """Mark the ranges of received sequence numbers that contain `numbers` as recently used.
+
+        They are then the last of this publisher's ranges to be forgotten.
+        """
         gaps = self._gaps.get(name, [])
         for number in numbers:
             at = bisect_right(gaps, number, key=_STOP) - 1
@@ -97,13 +119,20 @@ class SequenceGaps:
                 self._mark(_key(name, gaps[at]), self._turn)
 
     def keep_latest(self, name: bytes, keep: int) -> None:
-        """Forget the runs of a publisher beyond its latest `keep`, so that it does not displace those of others."""
+        """Limit a publisher to about `keep` ranges of received sequence numbers, by forgetting the least recent.
+
+        This keeps one publisher from using up the queue's limit, which would displace the ranges of other publishers.
+        """
         count = len(self._gaps.get(name, []))
         if count > keep + keep // 4:
             self._forget_runs(name, count - keep - 1)
 
     def _forget_runs(self, name: bytes, count: int) -> None:
-        """Merge the gaps around the oldest runs. The highest run stays, because no gap follows it."""
+        """Save memory by forgetting the `count` oldest ranges of sequence numbers received from a publisher.
+
+        The gaps on both sides of each range are merged, so its numbers count as missing. The highest range is kept,
+        because no gap follows it.
+        """
         gaps = self._gaps[name]
         oldest = set(sorted(range(len(gaps) - 1), key=lambda at: gaps[at].turn)[:count])
         merged: list[_Gap] = []
@@ -116,7 +145,10 @@ class SequenceGaps:
         self._replace(name, slice(None), [])
 
     def take_removals(self) -> dict[bytes, int]:
-        """Return the marks that remove filled gaps, once."""
+        """Return and clear the pending deletions of stored gaps, as updates of the counters in the queue's index.
+
+        A gap is a range of a publisher's sequence numbers that the queue has not received.
+        """
         removals, self._removals = self._removals, {}
         return dict.fromkeys(removals, REMOVED)
 

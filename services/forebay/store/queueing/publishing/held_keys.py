@@ -1,4 +1,7 @@
-"""The ordering keys for which a publisher may store nothing more, because a message was refused. No I/O."""
+"""Tracks the ordering keys that are blocked for a publisher because one of its messages was refused.
+
+Later messages with such a key are refused too, so that they cannot overtake the refused one. No I/O.
+"""
 
 from array import array
 from bisect import bisect_left, insort
@@ -7,34 +10,54 @@ from hashlib import blake2b
 from heapq import heappop, heappush
 
 MAX_KEYS = 10_000
-"""Beyond it, a refusal holds all keys of its queue, which takes one more entry at most."""
+"""Maximum number of ordering keys that are blocked individually for one publisher.
+
+Beyond it, a refused message blocks all keys of its queue for that publisher. This needs just one entry per queue.
+"""
 MAX_RETURNED = 5 * MAX_KEYS
-"""Entries that a client may return after a reconnect."""
+"""Maximum number of entries in `held_keys` of a Publish request.
+
+A client that reconnects lists there the ordering keys that were blocked because one of their messages was refused.
+"""
 ALL_KEYS = ""
-"""Stands for every key of a queue. No message has it."""
+"""Pseudo key that stands for every ordering key of a queue. No message has it."""
 ALL_QUEUES = 0
-"""The entry for every key of every queue. A client adds it if it has given up a message itself."""
+"""Special entry that blocks every ordering key in every queue for a publisher.
+
+A client adds it if it has itself given up on sending a message, so that no later message overtakes that one.
+"""
 
 
 class HeldKeys:
-    """Digests of a queue and a key. The client keeps a copy, so they outlast a stream and a failover."""
+    """The ordering keys that one publisher may not use, because a message with that key was refused.
+
+    Each entry is a hash of a queue's UID and a key. The client keeps a copy and sends it back when it reconnects, so
+    the keys stay blocked on a new stream and after a failover.
+    """
 
     def __init__(self, digests: Iterable[int] = ()) -> None:
         self._digests = array("Q", sorted(set(digests)))
         self._unreported: list[tuple[int, int]] = []
-        """A heap with the number and the digest of each refusal that the client has yet to learn."""
+        """A heap of the refusals not yet reported to the client: sequence number, and digest of the blocked key."""
 
     @property
     def is_empty(self) -> bool:
-        """Whether no key is held."""
+        """Whether no ordering key is blocked."""
         return not self._digests
 
     def holds(self, queue_uid: str, key: str) -> bool:
-        """Return whether a key of a queue is held."""
+        """Return whether a queue must refuse this publisher's messages with the ordering key `key`.
+
+        A key is blocked after a message with it was refused, so that later messages cannot overtake that one.
+        """
         return any(map(self._contains, (_digest(queue_uid, key), _digest(queue_uid, ALL_KEYS), ALL_QUEUES)))
 
     def hold(self, queue_uid: str, key: str, number: int) -> None:
-        """Hold a key because the message with this number was refused."""
+        """Block an ordering key for this publisher, because a queue has refused its message with that key.
+
+        `number` is the sequence number of that message. The queue then refuses later messages with the key, to keep
+        their order.
+        """
         digest = _digest(queue_uid, key)
         if len(self._digests) >= MAX_KEYS and not self._contains(digest):
             digest = _digest(queue_uid, ALL_KEYS)
@@ -43,7 +66,10 @@ class HeldKeys:
         heappush(self._unreported, (number, digest))
 
     def take_unreported(self, end: int) -> set[int]:
-        """Return the digests for the refusals below a number, once."""
+        """Return the digests of the ordering keys blocked by unreported refusals below sequence number `end`.
+
+        Each refusal is reported only once. The keys stay blocked.
+        """
         digests = set()
         while self._unreported and self._unreported[0][0] < end:
             digests.add(heappop(self._unreported)[1])

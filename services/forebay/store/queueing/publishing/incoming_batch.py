@@ -19,7 +19,7 @@ from forebay.store.queueing.publishing.messages import Messages
 from forebay.store.queueing.publishing.numbering import NumberedRun
 
 ID_DIGEST_BYTES = 16
-"""Wide enough that no two message IDs ever have the same digest."""
+"""Size of the digest of a message ID, which is wide enough that no two IDs ever have the same one."""
 
 _MESSAGE_ID = attrgetter("message_id")
 _TRANSIENT = attrgetter("transient")
@@ -36,7 +36,11 @@ class IncomingBatch:
     """One batch from any number of publishers. Messages are identified by their zero-based position."""
 
     def __init__(self, messages: Messages, taken_ms: int, *, letters: bool = False, due: bool = False) -> None:
-        """`letters` marks dead letters, which keep their `deaths` history, or with `due` delayed messages."""
+        """Prepare published messages for storage, by appending the fields that the Store sets.
+
+        `letters` says that the messages are dead letters, which keep their `deaths` history. `letters` and `due`
+        together say that they are delayed messages whose delay has ended.
+        """
         self.taken_ms = taken_ms
         self.messages = messages
         self.letters = letters
@@ -45,20 +49,29 @@ class IncomingBatch:
         """Refusal reason for each message above the maximum size, by position."""
         count = len(messages.contents)
         self.positions = range(count)
-        """The positions of all messages."""
+        """The zero-based indexes of all messages in the batch."""
         address = None if messages.targets else messages.plain_address
         contents = messages.contents
         if address is None:
             contents = contents if letters or messages.publisher.is_trusted else _without_server_fields(messages)
         origin = messages.origin
         self.numbers = list(origin.numbers) if origin else None
-        """The number of each message, if the batch has an origin."""
+        """The sequence number of each message, or None unless the request lists them explicitly.
+
+        A Shovel or a Send call lists them.
+        """
         self.origin_name = origin.publisher.encode() if origin else b""
         self.runs = messages.runs
         self._run_at: list[NumberedRun | None] = []
-        """The run of each message, unless one has them all."""
+        """For each message in the batch, the group of messages from the same named publisher that it belongs to.
+
+        The entry is None if the publisher has no name. The list is empty if one publisher sent the whole batch.
+        """
         self.needs_commit = bool(origin or self.runs or letters)
-        """Whether even its transient messages wait for a commit."""
+        """Whether the batch may be confirmed only after a commit, even if its messages are transient.
+
+        That is so for dead letters, and for messages with sequence numbers.
+        """
         if origin:
             fields = server_fields(taken_ms, origin.publisher, 0, count, self.numbers)
         elif self.runs:
@@ -66,7 +79,7 @@ class IncomingBatch:
         else:
             fields = [_taken_field(taken_ms) + _ANONYMOUS] * count
         self.contents = [*map(add, contents, fields)]
-        """The bytes to store for each message."""
+        """Each message of the batch in serialized form, as the queues store it."""
         self.sizes = array("I", map(len, self.contents))
         self.size_bytes = sum(self.sizes)
         self.largest = max(self.sizes)
@@ -75,15 +88,21 @@ class IncomingBatch:
         """Per-message TTLs in milliseconds; None if no message has one."""
         self.transients = bytes(count) if address is not None else bytes(map(_TRANSIENT, messages.read))
         self.ids: list[bytes] = []
-        """16-byte message IDs, assigned by the exchange."""
+        """The Store's internal 16-byte ID for each message. `MessageRouter` assigns them."""
         self.untaken: Sequence[int] = ()
-        """Ascending numbers of an origin's messages that no queue took, set by the router."""
+        """The ascending sequence numbers of the messages in this batch that no queue has accepted.
+
+        `MessageRouter` sets it, and only if the request lists each message's number explicitly.
+        """
 
     def __len__(self) -> int:
         return len(self.contents)
 
     def _number_runs(self) -> list[bytes]:
-        """Return the fields that the store sets in each message, and note the runs of the messages."""
+        """Encode each message's arrival time, publisher name and sequence number, as protobuf fields.
+
+        Also record which named publisher sent each message.
+        """
         count = len(self.positions)
         if len((run := self.runs[0]).positions) == count:
             return server_fields(self.taken_ms, run.numbering.name, run.base, count)
@@ -96,7 +115,10 @@ class IncomingBatch:
         return fields
 
     def by_run(self, positions: Sequence[int]) -> dict[NumberedRun, Sequence[int]]:
-        """Divide ascending positions among the runs. Those of anonymous messages are left out."""
+        """Group messages of this batch by the publisher stream that sent them.
+
+        `positions` has their indexes in the batch, ascending. Messages from publishers without a name are left out.
+        """
         if not self._run_at:
             return {self.runs[0]: positions} if positions else {}
         if positions and (run := self._run_at[positions[0]]) and positions[-1] in run.positions:
@@ -104,9 +126,11 @@ class IncomingBatch:
         return {run: list(group) for run, group in groupby(positions, self._run_at.__getitem__) if run}
 
     def fingerprints(self, positions: Sequence[int]) -> Iterator[tuple[bytes, Sequence[int], list[tuple[int, int]]]]:
-        """Divide ascending positions among the verified publishers.
+        """Yield the checksums with which a queue verifies duplicates, grouped by publisher.
 
-        Yields the name of each, its positions, and the number and fingerprint of each of those messages.
+        `positions` has the ascending indexes of the messages in the batch. Each result has a publisher's name, the
+        indexes of its messages, and their (sequence number, checksum) pairs. Publishers whose duplicates are not
+        verified are left out.
         """
         if self.numbers and positions:
             yield self.origin_name, positions, [(self.numbers[at], self._checksums[at] or 1) for at in positions]
@@ -123,13 +147,16 @@ class IncomingBatch:
 
     @property
     def has_ids(self) -> bool:
-        """Whether any message has an ID that a queue may compare. Those of dead letters are not."""
+        """Whether any message has an ID that a queue may use for deduplication. Dead letters' IDs do not count."""
         if self.letters and not self.due:
             return False
         return self.messages.publisher.is_deduplicated_by_id and any(self._id_digests)
 
     def id_digests(self, positions: Sequence[int]) -> Sequence[bytes]:
-        """Return the digest of each message's ID, which is empty if it has none."""
+        """Return a hash of the message ID for each of these indexes in the batch.
+
+        The hash is empty for a message without an ID.
+        """
         digests = self._id_digests
         return digests if len(positions) == len(digests) else [digests[at] for at in positions]
 
@@ -143,11 +170,14 @@ class IncomingBatch:
         return [blake2b(id.encode(), digest_size=ID_DIGEST_BYTES).digest() if id else b"" for id in ids]
 
     def whole_message(self, position: int) -> pb.Message:
-        """Return a message with all fields that its publisher has set, which `messages.read` may lack."""
+        """Parse and return the complete message at this index in the batch.
+
+        The parsed messages in `messages.read` may have only some of the fields that the publisher set.
+        """
         return pb.Message.FromString(self.messages.contents[position])
 
     def with_messages(self, messages: Messages) -> "IncomingBatch":
-        """Return a batch with edited copies of `contents`."""
+        """Return a copy of this batch that stores `messages`, which are edited versions of the original messages."""
         batch = copy(self)
         batch.messages = messages
         batch.contents = messages.contents
@@ -157,7 +187,10 @@ class IncomingBatch:
         return batch
 
     def embedded(self, queues: Sequence[int]) -> list[bool]:
-        """Return whether each message is embedded in the queue index, given its number of target queues."""
+        """Return for each message whether to store it in the queue's index, rather than in the message store.
+
+        That depends on its size and on its number of target queues, which is given in `queues`.
+        """
         if queues.count(queues[0]) == len(queues):
             if embeds(self.largest, queues[0]):
                 return [True] * len(queues)
@@ -178,10 +211,13 @@ class IncomingBatch:
         delays: bool = False,
         expires: bool = True,
     ) -> Arrivals:
-        """Return the messages at these positions as `Arrivals` for one queue.
+        """Return the messages at these positions in the form that one queue's storage accepts (`Arrivals`).
 
-        `embedded` covers the whole batch, or is empty if all are. `ttl_ms` is the queue's TTL. Messages in `overdue`
-        enter already expired. With `delays`, they expire when their delay ends. Without `expires`, TTLs do not apply.
+        - `embedded` says for each message of the batch whether it is stored in the queue's index. It is empty if all
+          are.
+        - `ttl_ms` is the queue's message TTL. If `expires` is False, no TTL applies.
+        - `overdue` has the positions of the messages to enqueue as already expired.
+        - `delays` is for the delay queue, where a message expires when its delay ends.
         """
         if len(positions) == len(self.contents):
             arrivals = Arrivals(self.contents, self.ids, self.sizes)
@@ -221,7 +257,11 @@ class IncomingBatch:
 def server_fields(
     taken_ms: int, publisher: str, first: int, count: int, numbers: Sequence[int] | None = None
 ) -> list[bytes]:
-    """Encode the fields that the store sets. Appended to a serialized message, they override the publisher's."""
+    """Return, for each of `count` messages, its encoded arrival time, publisher name and sequence number.
+
+    The Store appends these protobuf fields to the serialized message, which overrides any values that the publisher
+    set.
+    """
     name = publisher.encode()
     ends = _taken_field(taken_ms) + proto_wire.field_header(_FIELDS["publisher"], len(name)) + name + _NUMBER
     if numbers:
@@ -230,14 +270,21 @@ def server_fields(
 
 
 def _taken_field(taken_ms: int) -> bytes:
-    """Encode the time, of which all but the lowest seven bits rarely change."""
+    """Encode a message's arrival time as the protobuf field `taken_ms`.
+
+    The higher bytes of the varint change only every 128 milliseconds, so their encoding is cached.
+    """
     if high := taken_ms >> 7:
         return b"%b%c%b" % (_TAKEN, taken_ms & 0x7F | 0x80, _cached_varint(high))
     return _TAKEN + proto_wire.varint(taken_ms)
 
 
 def _without_server_fields(messages: Messages) -> list[bytes]:
-    """Strip `only_queue`, and `deaths` and `mqtt`, which publishers may not set. A forwarded `mqtt` is checked."""
+    """Return the serialized messages with the fields `only_queue`, `deaths` and `mqtt` removed.
+
+    Publishers may not store these fields. For a message that is forwarded from elsewhere, `mqtt` is validated
+    separately.
+    """
     contents = messages.contents
     if not any(message.deaths or message.only_queue or message.HasField("mqtt") for message in messages.read):
         return contents
@@ -258,7 +305,10 @@ def _stripped(message: pb.Message) -> bytes:
 
 
 def _identifying_bytes(message: pb.Message) -> bytes:
-    """Serialize what all attempts to send a message have in common. Each may have its own trace and remaining time."""
+    """Serialize a message for its checksum, without the fields that may differ when it is sent again.
+
+    Those are the trace headers, and the remaining TTL and delay.
+    """
     if message.HasField("ttl_ms") or message.delay_ms or not _TRACE_HEADERS.isdisjoint(message.headers):
         message = deepcopy(message)
         message.ClearField("ttl_ms")

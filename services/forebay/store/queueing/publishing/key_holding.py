@@ -1,15 +1,15 @@
 """Keeps a publisher's messages from overtaking a refused one with the same ordering key. No I/O.
 
-It applies to streams with `keep_key_order`, and to each queue with an ordering key separately.
+It applies to streams that set `keep_key_order`, and to each queue with an ordering key separately. Once a key is
+blocked, that queue refuses the stream's later messages with the key. A message blocks its key in these cases:
 
-| A message | Its key in that queue |
-|---|---|
-| Is refused by the queue, or for its virtual host | Is held: the queue refuses the stream's later messages with it. |
-| Is too large, invalid or denied | Is held too, because the publisher may correct the message and send it again. |
-| Is admitted, but the queue crashes before the commit | Is held before the queue runs again. |
-| Is refused only by another queue | Continues, since this queue has the message. |
-| Is unrouted, or has no key | There is none to hold. |
-| Is a duplicate, and its key is held | Stays held. The message is confirmed, since it overtakes nothing. |
+- The queue refuses it, or its virtual host is full.
+- It is too large, invalid or not permitted. The publisher may correct such a message and send it again.
+- The queue accepts it, but crashes before the commit. The key is blocked before the queue runs again.
+
+A message does not block its key if only another queue refuses it, because this queue has it. A message that is
+unroutable or has no key blocks nothing. A duplicate is confirmed even if its key is blocked, because it overtakes
+nothing, and the key stays blocked.
 """
 
 from collections.abc import Mapping, Sequence
@@ -31,9 +31,10 @@ def hold_back(
     unfit: Mapping[int, bytes],
     confirm: PendingConfirm,
 ) -> None:
-    """Refuse the admitted messages whose keys are held. Call it after all other rules.
+    """Make a queue refuse the messages that would overtake a refused message with the same ordering key.
 
-    `unfit` has the contents of the messages for this queue that were refused before any queue saw them.
+    It changes `admission`, so call it after all other reasons for a refusal have been applied. `unfit` has the contents
+    of the messages for this queue that were refused before any queue saw them, for example as too large.
     """
     live = queue.live
     if find_conflict(queue.spec, claimed=bool(live and live.claim.owner)):
@@ -51,10 +52,18 @@ def hold_back(
 
 
 class _Share:
-    """One stream's messages for one queue. It is a `CommitWaiter` for those that the queue admits."""
+    """The messages that one publisher stream sends to one queue in a batch.
+
+    It blocks the ordering keys of the refused messages. As a `CommitWaiter`, it also blocks those of the accepted
+    messages if their commit fails.
+    """
 
     def __init__(self, keys: HeldKeys, spec: QueueSpec, base: int) -> None:
-        """A message's number is `base` plus its position."""
+        """Start tracking the messages that one Publish stream sends to one queue in a batch.
+
+        `keys` has the stream's blocked ordering keys. A message's sequence number is `base` plus its index in the
+        batch.
+        """
         self.admitted: dict[int, bytes] = {}
         self._keys = keys
         self._uid = spec.uid
@@ -62,7 +71,10 @@ class _Share:
         self._base = base
 
     def review(self, positions: Sequence[int], contents: Sequence[bytes], refused: Mapping[int, bytes]) -> list[int]:
-        """Hold the keys of the refused messages, and return the positions of those that must wait for one."""
+        """Block the ordering key of each message in `refused`, so that later messages cannot overtake it.
+
+        Return the batch indexes of the messages that must be refused too, because their key is blocked.
+        """
         if self._keys.is_empty and not refused:
             self.admitted = {at: contents[at] for at in positions}
             return []
@@ -77,10 +89,10 @@ class _Share:
         return held
 
     def committed(self) -> None:
-        """See `CommitWaiter`."""
+        """Do nothing: the messages are stored, so their ordering keys need not be blocked."""
 
     def failed(self, reason: str) -> None:
-        """See `CommitWaiter`."""
+        """Block the ordering keys of the accepted messages, because their commit has failed and they may be lost."""
         for at, content in self.admitted.items():
             self._hold(at, content)
 

@@ -1,10 +1,10 @@
-"""Deduplicates messages by the IDs that their publishers gave them, within a queue's time window.
+"""Detects duplicates by their publisher-assigned message IDs, within a queue's deduplication window.
 
-The IDs of a batch are stored as one pinned mark, in the commit of their messages. The mark is removed when its window
-has passed, so a commit writes only new and expired IDs.
+The IDs of a batch are stored as one record in the queue's index, in the same commit as their messages. The record is
+deleted when its window has passed. A commit therefore writes only the IDs that are new or have expired.
 
-An ID is remembered only if its message enters the queue. If the first of two equal IDs in a batch is refused, the
-second is refused too, because confirming it would lose the message.
+An ID is remembered only if its message enters the queue. If a batch has two messages with the same ID and the first is
+refused, the second is refused too. Confirming it as a duplicate would lose the message.
 """
 
 from collections import deque
@@ -21,29 +21,53 @@ from forebay.store.backing.incarnation import NOT_A_GAP
 from forebay.store.queueing.publishing.incoming_batch import ID_DIGEST_BYTES, IncomingBatch
 
 BLOCK_MARK = NOT_A_GAP + b"ids:"
-"""Followed by an `_ENTRY` for each ID. The value is the latest of their times."""
+"""Name prefix of the counters in the queue's index that store message IDs for deduplication.
+
+The IDs are in the counter's name: the prefix is followed by one `_ENTRY` for each. The counter's value is the latest of
+their arrival times.
+"""
 SMALL_BLOCK_IDS = 16
-"""Up to this size a block is written again with further IDs, so that single messages do not take a mark each."""
+"""Number of message IDs up to which the latest stored block of IDs is extended, rather than a new one added.
+
+Messages that arrive one at a time thus do not each need their own record.
+"""
 MAX_IDS = 1_000_000
-"""IDs of one queue. A mirror that catches up receives all marks of a queue in one request."""
+"""Maximum number of message IDs that one queue remembers for deduplication.
+
+It is limited because a mirror that catches up must receive all of them in a single request.
+"""
 EXPIRED_AT_ONCE = 4096
-"""IDs after which `expire` lets other work run."""
+"""Number of expired message IDs after which one call of `expire` returns, so that other work can run."""
 ID_BYTES, BLOCK_BYTES = 240, 300
-"""Estimated memory, in the queue and its index, of each ID and of each block."""
+"""Estimated bytes of memory for each remembered message ID, and for each block of such IDs.
+
+Both include the copy that the queue's index keeps.
+"""
 RETURN_HEADERS = frozenset({DEATH_HEADER, "x-shovel-reason", "x-forebay-replay"})
-"""The headers of a dead letter of a queue, of a dead letter of a Shovel, and of a replay from an archive."""
+"""Headers which show that a message is being sent again on purpose, so that its ID is not deduplicated.
+
+They mark a queue's dead letter, a Shovel's dead letter, and a message replayed from an archive.
+"""
 
 _ENTRY = Struct(f">{ID_DIGEST_BYTES}sQ")
-"""The 16-byte BLAKE2b digest of an ID, and the Unix time in milliseconds at which its message arrived."""
+"""Struct for one remembered message ID: its 16-byte BLAKE2b hash, and its arrival in Unix milliseconds."""
 
 
 class _Block(NamedTuple):
-    """IDs that are stored and forgotten together. A block without any stands for those that were forgotten early."""
+    """A group of message IDs for deduplication that are stored as one record, and expire together.
+
+    A block without IDs is a marker. It records that some IDs had to be forgotten before their deduplication window
+    ended.
+    """
 
     name: bytes
     time_ms: int
     is_stored: bool
-    """Whether it is a mark. The ID of a transient message is not, because it must not outlast that in a crash."""
+    """Whether this block of message IDs is written to the queue's index.
+
+    The IDs of transient messages are not written. A crash loses those messages, and a surviving ID would make a retry
+    look like a duplicate.
+    """
 
     @property
     def size(self) -> int:
@@ -54,31 +78,40 @@ class _Block(NamedTuple):
 
 
 class MessageIds:
-    """The recent message IDs of one queue, which are stored as marks in its index."""
+    """The recent message IDs of one queue, for deduplication. They are stored in the queue's index."""
 
     def __init__(self) -> None:
         self.window_ms = 0
         self.unwritten: dict[bytes, int] = {}
-        """The marks that `take_marks` will return."""
+        """Changes to the remembered message IDs that still have to be written to the queue's index.
+
+        `take_marks` returns and clears them.
+        """
         self._times: dict[bytes, int] = {}
         """The latest arrival of each ID, by its digest."""
         self._blocks: deque[_Block] = deque()
-        """Oldest first."""
+        """The blocks of remembered IDs, oldest first."""
         self._entries = 0
-        """The IDs in all blocks. One that has arrived again is in several."""
+        """The number of message IDs that are remembered for deduplication.
+
+        IDs are stored in blocks, and an ID that is in several blocks counts once for each.
+        """
         self._most_ids = 0
-        """The size of `_times` for which its table was allocated."""
+        """The largest number of message IDs that the dictionary `_times` has held since it was last rebuilt.
+
+        It is rebuilt to free memory when it has shrunk below half of this.
+        """
 
     def __len__(self) -> int:
         return len(self._times)
 
     @property
     def memory_bytes(self) -> int:
-        """Estimated memory of this state, and of its marks in the index."""
+        """Estimated memory of this state, including the copy that the queue's index keeps."""
         return ID_BYTES * self._entries + BLOCK_BYTES * len(self._blocks)
 
     def restore(self, marks: Mapping[bytes, int]) -> None:
-        """Load the marks."""
+        """Load the remembered message IDs from the named counters (marks) in the queue's index."""
         for time_ms, name in sorted((value, name) for name, value in marks.items() if name.startswith(BLOCK_MARK)):
             block = _Block(name, time_ms, is_stored=True)
             self._blocks.append(block)
@@ -86,9 +119,10 @@ class MessageIds:
             self._times.update(block.entries())
 
     def repetitions(self, incoming: IncomingBatch, positions: Sequence[int]) -> dict[int, int | None]:
-        """Return the positions of the messages whose ID is known, or occurs at an earlier one of `positions`.
+        """Find the messages of a batch whose ID is a duplicate, and return them by position.
 
-        Each has the position of that earlier message, or None if the queue has taken it before this batch.
+        The value is the position of an earlier message in this batch with the same ID. It is None if the queue accepted
+        that ID before this batch.
         """
         digests = incoming.id_digests(positions)
         if self._times.keys().isdisjoint(digests) and len(set(digests)) == len(digests):
@@ -105,7 +139,10 @@ class MessageIds:
         return found
 
     def add(self, incoming: IncomingBatch, positions: Sequence[int], persistent: bool | bytes) -> None:
-        """Remember the IDs of messages that the queue has just added to its index. `persistent` is as in `Arrivals`."""
+        """Remember the IDs of messages that the queue has just stored, to detect later duplicates.
+
+        `persistent` says which of them are persistent, either as one flag for all or as one byte per message.
+        """
         digests = incoming.id_digests(positions)
         if isinstance(persistent, bool):
             self._add(digests, incoming.taken_ms, is_stored=persistent)
@@ -143,10 +180,11 @@ class MessageIds:
             self.unwritten[block.name] = REMOVED
 
     def take_marks(self) -> dict[bytes, int]:
-        """Return the marks to write after the messages, once. Removals come last.
+        """Return and clear the pending updates of the stored message IDs, with deletions last.
 
-        Call it only as a commit takes those messages. A mirror that reconnects gets all marks at once, so it could
-        otherwise be elected with an ID whose message it lacks.
+        They must be written to the queue's index after their messages, so call it only while a commit is collecting
+        those messages. A reconnecting mirror is sent all stored IDs at once. If an ID were stored early, that mirror
+        could become the primary with an ID whose message it lacks.
         """
         marks, self.unwritten = self.unwritten, {}
         return dict(sorted(marks.items(), key=itemgetter(1))) if marks else marks
@@ -154,13 +192,19 @@ class MessageIds:
     # Forgetting
     @property
     def next_expiry_ms(self) -> float:
-        """The Unix time at which `expire` has work; infinite if nothing is remembered."""
+        """The time in Unix milliseconds at which the oldest remembered message IDs can be forgotten.
+
+        It is infinite if no ID is remembered.
+        """
         if not self._blocks:
             return inf
         return self._blocks[0].time_ms + self.window_ms if self.window_ms else 0
 
     def expire(self, now_ms: int) -> None:
-        """Free IDs whose window has passed. `repetitions` does not depend on it."""
+        """Free the memory of message IDs whose deduplication window has passed, a limited number per call.
+
+        `repetitions` ignores such IDs even before they are freed.
+        """
         enough = self._entries - EXPIRED_AT_ONCE
         while self.next_expiry_ms <= now_ms and self._entries > enough:
             self._drop_oldest()
@@ -190,7 +234,11 @@ class MessageIds:
         return block
 
     def problem(self, now_ms: int) -> str:
-        """Return why a duplicate within the window would be stored now, with the remedy; empty if none would."""
+        """Return a warning if message IDs had to be forgotten before the end of their deduplication window.
+
+        Duplicates of those messages are no longer detected. The warning includes the remedy. Returns "" if there is no
+        problem.
+        """
         if not self._blocks or self._blocks[0].size or self.next_expiry_ms <= now_ms:
             return ""
         seconds = max(0, now_ms - self._blocks[0].time_ms) // 1000
@@ -202,7 +250,10 @@ class MessageIds:
 
 
 def _is_sent_again_on_purpose(incoming: IncomingBatch, position: int) -> bool:
-    """Return whether a message comes from a replay, or was a dead letter."""
+    """Return whether a message is a replay or a former dead letter, and so repeats its ID on purpose.
+
+    Such a message is not dropped as a duplicate.
+    """
     # Release 0.5.0 replays like this, and does not set `replayed`. A Shovel forwards with an origin.
     if incoming.messages.forwarding and not incoming.messages.origin:
         return True

@@ -15,7 +15,10 @@ if TYPE_CHECKING:
     from forebay.store.queueing.publishing.pending_confirm import Fault
 
 MAX_COMPARED_BYTES = 64 << 10
-"""Larger messages are parsed, because comparing them would take more copies and save nothing."""
+"""Maximum message size for the fast path that compares a batch's serialized messages without parsing them.
+
+Larger messages are parsed, because comparing them would need more copies and save no time.
+"""
 
 
 class Messages:
@@ -24,25 +27,50 @@ class Messages:
     def __init__(
         self, contents: list[bytes], read: Callable[[], Iterable[pb.Message]], origin: pb.Origin | None = None
     ) -> None:
-        """`contents` holds the serialized messages, and `read` parses them. `origin` is that of their request."""
+        """Create a batch from the serialized messages in `contents`, which `read` parses.
+
+        `origin` has the publisher name and each message's sequence number, if the request states them.
+        """
         self.origin = origin
         self.contents = contents
         self._read = read
         self.publisher = GRPC_CLIENT
         self.targets: list[tuple[str, ...]] | None = None
-        """The queues of each message, once it is routed. With a trusted publisher, `read` may omit bodies."""
+        """The names of each message's target queues, or None until the batch is routed.
+
+        If it is set and the Store itself has built the messages, the parsed messages in `read` may lack their bodies.
+        """
         self.plain_exchange: str | None = None
-        """The exchange of the messages, if they have a `plain_address`."""
+        """The exchange that all messages of the batch name, if the batch is uniform enough to skip parsing.
+
+        It is None if they name no exchange, or if `plain_address` is None.
+        """
         self.runs: Sequence[NumberedRun] = ()
-        """The messages of named streams, in order. No name has two runs."""
+        """The parts of the batch that named publishers have sent, in order.
+
+        Each publisher name has at most one part.
+        """
         self.verified = False
-        """Whether a message is a duplicate only if its content is the same too. With `runs`: whether any asks so."""
+        """Whether a message with a known sequence number is verified by checksum before it counts as a duplicate.
+
+        If the batch combines several publishers, it is True if any of them needs this check. The module `fingerprints`
+        describes what happens if no checksum is stored.
+        """
         self.forwarding = False
-        """As in `PublishRequest`."""
+        """Whether the publisher moves these messages from a source that keeps them until they are confirmed.
+
+        A Shovel does that, for example. See `PublishRequest.forwarding`.
+        """
         self.faults: dict[int, Fault] = {}
-        """The reasons for refusing some messages, by position. Empty messages stand in for those."""
+        """The reason for refusing each invalid or forbidden message, by its index in the batch.
+
+        In the batch itself, each such message is replaced by an empty one.
+        """
         self.faulty: dict[int, pb.Message] = {}
-        """Those messages themselves, if they can be parsed."""
+        """The invalid or forbidden messages as the publisher sent them, by their index in the batch.
+
+        Those that cannot be parsed are left out. `faults` has the reasons for refusing them.
+        """
 
     @classmethod
     def of(cls, messages: Sequence[pb.Message]) -> "Messages":
@@ -62,7 +90,11 @@ class Messages:
         targets: list[tuple[str, ...]],
         publisher: PublisherRules,
     ) -> "Messages":
-        """Create a batch whose queues are known. `attributes` need only the fields that those look at."""
+        """Create a batch from serialized messages and the names of each message's target queues.
+
+        `attributes` has a parsed version of each message. It needs only the fields that queues use, such as the
+        priority and TTL.
+        """
         messages = cls(contents, attributes.copy)
         messages.read = attributes
         messages.targets = targets
@@ -82,9 +114,10 @@ class Messages:
 
     @cached_property
     def plain_address(self) -> str | None:
-        """The common address, if all messages have the same size and only that address and a body.
+        """The address that all messages share if the batch is uniform enough to skip parsing, or else None.
 
-        None means that they must be parsed individually. Raises `DecodeError` if the first is malformed.
+        The messages must all have the same size, and no fields except that address and a body. Raises `DecodeError` if
+        the first message is malformed.
         """
         contents = self.contents
         if self.targets or len(contents[0]) > MAX_COMPARED_BYTES:
@@ -98,14 +131,18 @@ class Messages:
         return first.address if alike and len(set(map(len, contents))) == 1 else None
 
     def set_plain_exchange(self, exchange: str) -> None:
-        """Add an exchange to messages that have a `plain_address`, before they are parsed. They keep that address."""
+        """Set the exchange of all messages by appending that field to their serialized form, without parsing them.
+
+        Use it only if `plain_address` is not None, which means that the messages have nothing but a common address and
+        a body. That property keeps its value afterwards.
+        """
         field = pb.Message(exchange=exchange).SerializeToString()
         self.contents = contents = [content + field for content in self.contents]
         self._read = lambda: map(pb.Message.FromString, contents)
         self.plain_exchange = exchange
 
     def serialize_again(self) -> None:
-        """Apply changes of the parsed messages to their contents."""
+        """Serialize the parsed messages again, so that `contents` includes the changes made to them."""
         self.contents = [message.SerializeToString() for message in self.read]
 
 
@@ -122,7 +159,7 @@ class PublishBatch(NamedTuple):
     isolate_faults: bool = False
     migration: MigrationOctets | None = None
     held_keys: Sequence[int] | None = None
-    """None unless the request sets `keep_key_order`."""
+    """Digests of the ordering keys that are blocked for this publisher; None unless it sets `keep_key_order`."""
 
 
 def read_batch(request: bytes) -> PublishBatch:

@@ -1,4 +1,7 @@
-"""The sequence numbers of named publishers, several of which may share a batch."""
+"""Tracks the sequence numbers by which queues detect a named publisher's duplicate messages.
+
+One batch can contain messages from several publishers.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -8,26 +11,38 @@ from forebay.store.queueing.publishing.held_keys import HeldKeys
 
 @dataclass(slots=True)
 class Numbering:
-    """The state of one stream of a named publisher."""
+    """The deduplication state of one Publish stream whose publisher has a name and numbers its messages."""
 
     name: str
     key: bytes
-    """The encoded name."""
+    """The publisher's name, encoded as bytes."""
     taken_from: int
-    """The number from which a queue has taken each of its messages; see `PublisherSequences.take`."""
+    """The sequence number from which on every message of this stream has been accepted by at least one queue.
+
+    Messages with lower numbers may still be sent again.
+    """
     verified: bool = False
-    """See `Messages.verified`."""
+    """Whether queues also compare checksums to detect this publisher's duplicates.
+
+    If false, a message is a duplicate whenever the queue already has its sequence number.
+    """
     held_keys: HeldKeys | None = None
-    """None unless the stream has set `keep_key_order`."""
+    """The ordering keys for which this stream's messages are refused, because an earlier one was refused.
+
+    It is None unless the client has asked for this with `keep_key_order`.
+    """
 
 
 @dataclass(slots=True, eq=False)
 class NumberedRun:
-    """The consecutive messages of one such stream in a batch."""
+    """A section of a batch with consecutive messages from one stream, whose publisher has a name for deduplication."""
 
     numbering: Numbering
     positions: range
     base: int
-    """A message's number is this plus its position."""
+    """The offset that, added to a message's position in the batch, gives its sequence number."""
     untaken: Sequence[int] = ()
-    """Ascending numbers of the messages that no queue took, set by the router."""
+    """The ascending sequence numbers of the messages in this section of the batch that no queue has accepted.
+
+    `MessageRouter` sets it.
+    """

@@ -1,8 +1,9 @@
-"""Collects the outcomes of published batches from their target queues, and releases them in publish order.
+"""Collects the target queues' results for published batches, and confirms the batches in publish order.
 
-- If queues report different outcomes for a message, a refusal wins, because the publisher must send it again.
-- A queue that crashes before its commit refuses its messages, because it may have lost them.
-- A finished batch waits for all earlier ones, so that a confirm also says that every earlier message has an outcome.
+- If one target queue refuses a message, the message counts as refused, because the publisher must send it again.
+- If a queue crashes before its commit, its new messages count as refused, because they may be lost.
+- A batch is confirmed only after all earlier batches. A confirm therefore implies that every earlier message has a
+  result too.
 """
 
 from collections import deque
@@ -12,11 +13,15 @@ from itertools import groupby
 from typing import NamedTuple
 
 UNROUTED, FORWARDED, DUPLICATE, TRANSIENT, CONFIRMED, REFUSED, TOO_LARGE = range(7)
-"""Message outcomes. If queues report different ones, the highest wins. `TRANSIENT` is confirmed, but not durable."""
+"""The possible results of publishing a message, in ascending order of precedence.
+
+If its target queues report different results, the highest applies. `TRANSIENT` means that the message is confirmed, but
+not stored durably.
+"""
 
 
 class TooLarge(str):
-    """The reason for a refusal that no retry can overcome."""
+    """The text that explains why a message was refused as too large. Publishing it again cannot succeed."""
 
     __slots__ = ()
 
@@ -33,7 +38,7 @@ class OutcomeRange(NamedTuple):
     """Consecutive messages with the same outcome."""
 
     first: int
-    """Sequence number of the first message."""
+    """The publisher's sequence number for the first message in this range of messages."""
     count: int  # type: ignore[assignment]  # shadows tuple.count, which is not needed
     outcome: int
     reason: str = ""
@@ -41,7 +46,11 @@ class OutcomeRange(NamedTuple):
 
 
 class PendingConfirm:
-    """The outcomes of one batch. `done` is called once the creator and every `wait` have called `close`."""
+    """Collects the result for each message of a published batch from its target queues.
+
+    It counts pending operations. The count starts at 1 for the creator, `wait` raises it, and `close` lowers it. The
+    `done` callback is called when the count reaches 0.
+    """
 
     __slots__ = (
         "_codes",
@@ -63,7 +72,10 @@ class PendingConfirm:
         self.finished = False
         """Whether all outcomes are known."""
         self.broken: set[int] = set()
-        """Positions that a queue lost in a crash or could not dead-letter. A retry may succeed."""
+        """Positions in the batch of the messages whose refusal is a temporary failure, so that a retry may succeed.
+
+        A queue has either crashed before committing them, or failed to dead-letter them.
+        """
         self._codes = bytearray(count)
         self._reasons: dict[int, str] = {}
         self._highest = UNROUTED
@@ -86,7 +98,10 @@ class PendingConfirm:
         return [at for at, code in enumerate(codes) if code == UNROUTED] if UNROUTED in codes else ()
 
     def note(self, positions: Sequence[int], outcome: int, reason: str = "") -> None:
-        """Record one queue's outcome for the messages at these positions."""
+        """Record one queue's result, such as confirmed or refused, for the messages at these indexes in the batch.
+
+        If several queues report on a message, the highest outcome code counts.
+        """
         codes = self._codes
         if outcome < self._highest:
             for position in positions:
@@ -103,13 +118,16 @@ class PendingConfirm:
                 self._reasons.setdefault(position, reason)
 
     def note_unrouted(self, positions: Iterable[int], forwarded: Container[int] = ()) -> None:
-        """Withdraw the confirmation of messages that no queue keeps after all. Subscribers get those in `forwarded`."""
+        """Mark confirmed messages as unrouted, because no queue stores them after all.
+
+        Those at the positions in `forwarded` are marked as forwarded instead, because MQTT subscribers get them.
+        """
         for position in positions:
             if self._codes[position] == CONFIRMED:
                 self._codes[position] = FORWARDED if position in forwarded else UNROUTED
 
     def note_transient(self, durable: Collection[int]) -> None:
-        """Note that of the confirmed messages, only those at these positions are stored durably."""
+        """Change the result of each confirmed message to `TRANSIENT`, unless its position is in `durable`."""
         codes = self._codes
         if not durable:
             codes[:] = codes.replace(CONFIRMED.to_bytes(), TRANSIENT.to_bytes())
@@ -119,7 +137,10 @@ class PendingConfirm:
                 codes[position] = TRANSIENT
 
     def adopt(self, start: int, batch: "PendingConfirm") -> None:
-        """Take the outcomes from a finished batch that has these messages from position `start` on, and finish."""
+        """Complete this request's confirm with the results from the larger batch that it was merged into.
+
+        `batch` must be finished. The request's messages begin at index `start` in it.
+        """
         self._codes = batch._codes[start : start + self.count]
         self._highest = max(self._codes)
         if reasons := batch._reasons:
@@ -128,18 +149,24 @@ class PendingConfirm:
         self._done(self)
 
     def wait(self) -> None:
-        """Add a pending operation, to be completed with `close`."""
+        """Hold back this confirm until a matching call of `close`, for example while a queue commits."""
         self._waiting += 1
 
     def close(self) -> None:
-        """Complete one pending operation: the routing of the batch, or one queue's commit."""
+        """Record that one step that this confirm waits for is done: routing the batch, or one queue's commit.
+
+        After the last step, the confirm is finished and its callback is called.
+        """
         self._waiting -= 1
         if not self._waiting:
             self.finished = True
             self._done(self)
 
     def refusals(self, start: int, count: int) -> list[tuple[int, str | None]]:
-        """Return some messages as runs, each with its length and the reason for its refusal, if any."""
+        """Summarize the outcomes of `count` messages from position `start`, as (length, reason) pairs.
+
+        Each pair covers consecutive messages with the same reason for refusal, which is None if they were not refused.
+        """
         if self._highest < REFUSED:
             return [(count, None)]
         runs = groupby(map(self._refusal, range(start, start + count)), lambda reason: (reason, type(reason)))
@@ -167,13 +194,13 @@ class PendingConfirm:
 
 @dataclass(slots=True)
 class ConfirmWaiter:
-    """A `CommitWaiter` for one queue's part of a batch."""
+    """Waits for one queue to commit its messages of a published batch, and reports that to the batch's confirm."""
 
     confirm: PendingConfirm
     positions: Sequence[int]
 
     def committed(self) -> None:
-        """Complete this part of the confirm."""
+        """Tell the batch's confirm that this queue has committed its messages."""
         self.confirm.close()
 
     def failed(self, reason: str) -> None:
@@ -184,7 +211,7 @@ class ConfirmWaiter:
 
 
 class ConfirmWindow:
-    """One publisher's unreported batches, in sequence order."""
+    """One publisher's batches whose outcomes have not been reported to it yet, in publish order."""
 
     def __init__(self) -> None:
         self._confirms: deque[PendingConfirm] = deque()
@@ -192,12 +219,15 @@ class ConfirmWindow:
         """Number of messages in the window."""
 
     def add(self, confirm: PendingConfirm) -> None:
-        """Append a batch."""
+        """Add the pending confirm of a newly published batch to the end of the publisher's unreported confirms."""
         self._confirms.append(confirm)
         self.count += confirm.count
 
     def take(self) -> list[OutcomeRange]:
-        """Remove the leading finished batches and return their outcomes, merging equal adjacent ranges."""
+        """Remove and return the publish results that can be reported, up to the first unfinished batch.
+
+        Consecutive messages with the same result are merged into one range.
+        """
         runs: list[OutcomeRange] = []
         while self._confirms and self._confirms[0].finished:
             confirm = self._confirms.popleft()

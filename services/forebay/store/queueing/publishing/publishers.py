@@ -1,27 +1,46 @@
-"""The table of how the Store treats the messages of each kind of publisher."""
+"""Rules for how the Store deduplicates, checks and confirms messages, for each kind of publisher."""
 
 from typing import NamedTuple
 
 
 class PublisherRules(NamedTuple):
-    """The properties of one kind of publisher."""
+    """How the Store treats the messages of one kind of publisher."""
 
     is_trusted: bool
-    """Whether the Store has built its messages. Otherwise the fields that only the Store may set are cleared."""
+    """Whether the Store's own code has built these messages, rather than a client.
+
+    If not, the Store clears the fields that only it may set.
+    """
     refused_if_host_full: bool
-    """Whether its messages for a full virtual host are refused. A gRPC stream cannot wait: it may serve several."""
+    """Whether messages for a virtual host that has reached its storage limit are refused.
+
+    Other publishers are paused instead. A gRPC stream cannot be paused for one virtual host, because it may publish to
+    several.
+    """
     learns_if_unstored: bool
-    """Whether its confirms tell a message that was only passed on to MQTT subscribers from one that was stored."""
+    """Whether confirms distinguish a message that was only passed on to MQTT subscribers from one that was stored."""
     keeps_refused: bool = False
-    """Whether a refused message remains in another broker, which sends it again. It is then no dead letter."""
+    """Whether the publisher's source broker keeps a refused message and sends it again.
+
+    If so, the Store does not dead-letter refused messages.
+    """
     is_deduplicated_by_id: bool = True
-    """Whether a queue's `deduplicationWindow` applies. A backlog that moves here arrives as it was."""
+    """Whether a queue's `deduplicationWindow` applies.
+
+    It does not for a backlog that is migrated from another broker.
+    """
 
 
 GRPC_CLIENT = PublisherRules(is_trusted=False, refused_if_host_full=True, learns_if_unstored=True)
 ADAPTER = PublisherRules(is_trusted=True, refused_if_host_full=False, learns_if_unstored=False)
-"""The AMQP and MQTT listeners, which make the clients of a full virtual host wait."""
+"""Rules for messages that arrive through the AMQP and MQTT servers.
+
+Those servers pause their clients while a virtual host is full, so the messages need not be refused.
+"""
 STORE = ADAPTER
-"""The Store itself, with its dead letters and its records."""
+"""Rules for the messages that the Store itself publishes: dead letters, and records in its internal queues."""
 MIGRATION = ADAPTER._replace(refused_if_host_full=True, keeps_refused=True, is_deduplicated_by_id=False)
-"""Messages from another broker. They arrive on a gRPC stream, so nothing makes them wait."""
+"""Rules for messages that are migrated from another broker.
+
+They are refused if their virtual host is full, because they arrive on a gRPC stream, which is not paused for that.
+"""

@@ -1,4 +1,8 @@
-"""Keeps a message out of all its queues if one refuses it and its publisher will send it again. No I/O."""
+"""Withdraws a message from all its target queues if one of them refuses it.
+
+No I/O. This applies if the publisher will send the message again, which would otherwise duplicate it in the other
+queues.
+"""
 
 from collections.abc import Iterable, Sequence
 
@@ -8,13 +12,21 @@ from forebay.store.queueing.queue_process import QueueProcess
 
 
 class AllOrNone(tuple[str, ...]):
-    """The targets of a message that is sent again after any refusal, without a number to deduplicate it by."""
+    """The names of a message's target queues, for a message that must enter all of them or none.
+
+    This is needed if the publisher resends the message after any refusal, and it has no sequence number for
+    deduplication. A queue that had accepted it would otherwise get it twice.
+    """
 
     __slots__ = ()
 
 
 class AllOrNoneIfItFits(AllOrNone):
-    """The same for a message that is not sent again if it exceeds the whole size limit of a queue."""
+    """Like `AllOrNone`, with one exception: a message that can never fit in one queue still enters the others.
+
+    That is a message larger than the queue's whole size limit. Its publisher does not resend it, so no duplicate
+    results.
+    """
 
     __slots__ = ()
 
@@ -22,9 +34,12 @@ class AllOrNoneIfItFits(AllOrNone):
 def withdraw_refused(
     targets: Sequence[tuple[str, ...]], admitted: Sequence[tuple[QueueProcess, Admission]], confirm: PendingConfirm
 ) -> None:
-    """Change the admissions so that those messages have no effect."""
-    withdrawn = {at for _, each in admitted for at in each.refused if isinstance(targets[at], AllOrNone)}
-    withdrawn -= {at for _, each in admitted for at in each.oversized if isinstance(targets[at], AllOrNoneIfItFits)}
+    """Cancel a message's acceptance by all its target queues if one of them has refused it.
+
+    This applies only to the messages whose `targets` entry is an `AllOrNone`.
+    """
+    withdrawn = {at for _, a in admitted for at in a.refused if isinstance(targets[at], AllOrNone)}
+    withdrawn -= {at for _, a in admitted for at in a.oversized if isinstance(targets[at], AllOrNoneIfItFits)}
 
     def others(positions: Iterable[int]) -> list[int]:
         return [at for at in positions if at not in withdrawn]

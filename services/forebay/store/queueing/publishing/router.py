@@ -1,12 +1,15 @@
 """Routes batches of messages to the queues that their exchanges select, storing each body once.
 
-All queues are asked before any message enters one, because a refusal can affect other messages and queues:
+All target queues decide on a batch before any message is enqueued, because a refusal can affect other messages and
+queues:
 
-- A message that is too large, invalid or denied is refused before any queue sees it.
-- A refusal extends to later messages with the same ID, and as `key_holding` and `resends` decide.
-- The number of a message that no queue took is not recorded, because its retry would pass for a duplicate.
-- A forwarded message that its publisher will send again is withheld from MQTT subscribers, who would otherwise get it
-  with each attempt.
+- A message that is too large, invalid or not permitted is refused before any queue sees it.
+- If a message is refused, so are later messages with the same ID. A refusal can also extend to later messages with the
+  same ordering key (see `key_holding`), and to the message's other queues (see `resends`).
+- If no queue accepts a message, its sequence number is not recorded. Otherwise its retry would be dropped as a
+  duplicate.
+- If a forwarder such as a Shovel is going to resend a message, the message is not relayed to MQTT subscribers. They
+  would otherwise get a copy with each attempt.
 """
 
 import os
@@ -38,7 +41,7 @@ from forebay.store.queueing.queue_process import QueueProcess
 from forebay.store.queueing.spec import QueueSpec
 
 _ID = Struct(">8sQ")
-"""Message ID: a random prefix chosen at startup, and a counter."""
+"""Binary layout of the Store's internal message IDs: a random prefix chosen at startup, and a counter."""
 _IS_ACTIVE = attrgetter("active")
 _HELD_KEYS = attrgetter("numbering.held_keys")
 
@@ -47,13 +50,13 @@ Admitted = Sequence[tuple[QueueProcess, Admission]]
 
 
 class AdmissionRule(Protocol):
-    """Sees what the queues have admitted from a publisher, and may refuse more."""
+    """An extra check of published messages, which can refuse messages that their target queues would accept."""
 
     active: bool
-    """While it is False, the rule is skipped and costs nothing."""
+    """Whether the rule applies. While it is False, the rule is skipped and costs nothing."""
 
     def review(self, incoming: IncomingBatch, admitted: Admitted) -> None:
-        """Change the admissions, before any message has entered a queue."""
+        """Change the queues' decisions to accept or refuse a batch, before any message has entered a queue."""
         ...
 
 
@@ -63,19 +66,28 @@ class MessageRouter:
     def __init__(self, committer: Callable[[QueueSpec], GroupCommitter]) -> None:
         self.queues: dict[str, QueueProcess] = {}
         self.internal: dict[str, QueueProcess] = {}
-        """The Store's own queues, to which no exchange routes."""
+        """The Store's internal queues, by name. Exchanges do not route to them through bindings."""
         self.topology = Topology(self.queues)
         self.delayed_bytes = DelayedBytes()
         self.rules: list[AdmissionRule] = []
-        """Applied in order, after the limits of each queue. They do not apply to dead letters."""
+        """Extra checks that can refuse published messages. They run in order, after each queue's own limits.
+
+        They do not apply to dead letters.
+        """
         self._committer = committer
         self._start = os.urandom(8)
         self._ids = 0
         self._origins: dict[bytes, int] = {}
-        """For each recent origin with a message that was refused or unrouted: the number after the highest one."""
+        """For each recent publisher, the sequence number after its highest refused or unroutable message.
+
+        It is kept only for publishers that give each message an explicit sequence number.
+        """
 
     def publish(self, incoming: IncomingBatch, confirm: PendingConfirm) -> None:
-        """Route a batch and record its outcomes in `confirm`."""
+        """Put a batch of published messages into their target queues.
+
+        Whether each message is stored or refused is recorded in `confirm`.
+        """
         shares = self.shares(incoming)
         if incoming.oversized or incoming.messages.faults:
             shares = _without_refused(shares, incoming.oversized, TOO_LARGE, confirm)
@@ -115,7 +127,10 @@ class MessageRouter:
         return admitted
 
     def _keep_key_order(self, incoming: IncomingBatch, admitted: Admitted, confirm: PendingConfirm) -> None:
-        """Apply `hold_back` to each queue with an ordering key, also if only a faulty message was meant for it."""
+        """Refuse the messages that would overtake a refused message with the same ordering key.
+
+        A message that was refused as too large or invalid never reaches its queues, but blocks its key in them too.
+        """
         admissions = dict(admitted)
         unfit: dict[QueueProcess, dict[int, bytes]] = {}
         messages = {at: incoming.messages.read[at] for at in incoming.oversized} | incoming.messages.faulty
@@ -129,7 +144,10 @@ class MessageRouter:
                 hold_back(queue, admission, incoming, unfit.get(queue, {}), confirm)
 
     def _record_numbers(self, incoming: IncomingBatch, admitted: Admitted, takers: Sequence[int]) -> None:
-        """Tell the queues which numbers they are about to store. `takers` is as from `_takers`."""
+        """Have each queue record the sequence numbers of the messages that it is about to store, for deduplication.
+
+        `takers` has, for each message, the number of queues that have accepted it.
+        """
         # A queue may be bound to an address later, and must not take a message that nobody took for a duplicate then.
         runs_with_untaken = incoming.runs if 0 in takers else ()
         for run in runs_with_untaken:
@@ -146,9 +164,13 @@ class MessageRouter:
                 run.numbering.taken_from = run.untaken[-1] + 1
 
     def _origin_first(self, name: bytes, numbers: Sequence[int], untaken: Sequence[int], admitted: Admitted) -> int:
-        """Return the `stream_first` of an origin, whose batches may come in any streams, and note it for the next."""
+        """Return the sequence number after a publisher's highest refused or unroutable message in earlier batches.
+
+        The stored value is then updated with this batch. It is kept by publisher name, because a publisher that numbers
+        its messages explicitly may send its batches on different streams.
+        """
         first = self._origins.get(name, 0)
-        refused = (numbers[each.refused[-1]] for _, each in admitted if each.refused)
+        refused = (numbers[result.refused[-1]] for _, result in admitted if result.refused)
         if last_untaken := [*untaken[-1:], *refused]:
             self._origins[name] = max(self._origins.pop(name, 0), max(last_untaken) + 1)
             if len(self._origins) > MAX_MARKS:
@@ -160,7 +182,7 @@ class MessageRouter:
         return self.queues.get(name) or self.internal.get(name)
 
     def shares(self, incoming: IncomingBatch) -> Shares:
-        """Return each target queue with the positions of its messages, in order."""
+        """Route a published batch. Return each target queue with the ascending batch indexes of its messages."""
         messages = incoming.messages
         if messages.targets:
             targets = messages.targets
@@ -185,7 +207,11 @@ class MessageRouter:
         ]
 
     def route(self, message: pb.Message, *, watched: bool = False) -> tuple[str, ...]:
-        """Return the names of the queues that take a message now. If `watched`, MQTT alone may take a dead letter."""
+        """Return the names of the queues to which a message is routed now.
+
+        A dead letter that would reach only MQTT subscribers, and no ordinary queue, counts as unroutable unless
+        `watched` is set.
+        """
         exchange = message.exchange if message.HasField("exchange") else None
         if exchange is not None and (copies := copies_of(message)):
             targets = self.topology.trace(exchange, message.address, message, copies=copies).queues
@@ -203,9 +229,10 @@ class MessageRouter:
     def enter(
         self, incoming: IncomingBatch, confirm: PendingConfirm, admitted: Admitted, queues: Sequence[int]
     ) -> None:
-        """Put non-embedded contents in the message stores, then enqueue each queue's messages.
+        """Store a batch's accepted messages in their target queues.
 
-        `queues` gives the number of target queues of each message.
+        Bodies that are not kept in a queue's index go to the message stores first. `queues` has the number of target
+        queues of each message.
         """
         incoming.ids = self._new_ids(len(incoming.contents))
         if DELAYED in self.internal:
@@ -213,17 +240,21 @@ class MessageRouter:
         if embeds(incoming.largest, max(queues)):
             self._enter_together(incoming, confirm, admitted, ())
             return
-        temporary = [each for each in admitted if each[0].spec.temporary]
+        temporary = [pair for pair in admitted if pair[0].spec.temporary]
         if not temporary:
             self._enter_together(incoming, confirm, admitted, incoming.embedded(queues))
             return
-        if others := [each for each in admitted if not each[0].spec.temporary]:
+        if others := [pair for pair in admitted if not pair[0].spec.temporary]:
             self._enter_together(incoming, confirm, others, incoming.embedded(queues))
             incoming.ids = self._new_ids(len(incoming.contents))
         self._enter_together(incoming, confirm, temporary, incoming.embedded([1] * len(incoming.contents)))
 
     def _enter_delayed(self, incoming: IncomingBatch, confirm: PendingConfirm, admitted: Admitted) -> Admitted:
-        """Give the queue of delayed messages its own copies, and return the other queues."""
+        """Put a batch's delayed messages into the Store's queue of delayed messages.
+
+        Each is stored as a copy that records its delay. Return `admitted` without that queue's entry, so that the
+        caller can enqueue the messages for the remaining queues.
+        """
         for queue, admission in admitted:
             if queue.spec.delays:
                 messages = list(map(pb.Message.FromString, incoming.contents))
@@ -232,7 +263,7 @@ class MessageRouter:
                 copies = incoming.with_messages(Messages.of(messages))
                 copies.ids = self._new_ids(len(messages))
                 self._enter_together(copies, confirm, [(queue, admission)], copies.embedded([1] * len(messages)))
-                return [each for each in admitted if each[0] is not queue]
+                return [pair for pair in admitted if pair[0] is not queue]
         return admitted
 
     def _is_resource(self, name: str) -> bool:
@@ -241,7 +272,11 @@ class MessageRouter:
     def _enter_together(
         self, incoming: IncomingBatch, confirm: PendingConfirm, admitted: Admitted, embedded: Sequence[bool]
     ) -> None:
-        """Like `enter`, for queues that share their commits. `embedded` may be empty if all messages are."""
+        """Store a batch's accepted messages in a group of queues that are committed together.
+
+        `embedded` says for each message whether its body is kept in the queue's index, rather than in the message
+        store. It may be empty if that is so for all.
+        """
         if False in embedded:
             self._put(incoming, admitted, embedded)
         for queue, admission in admitted:
@@ -264,7 +299,10 @@ class MessageRouter:
             queue.enter(arrivals, admission, incoming, confirm)
 
     def _put(self, incoming: IncomingBatch, admitted: Admitted, embedded: Sequence[bool]) -> None:
-        """Store contents once, with a reference for each queue that keeps the message."""
+        """Put the message bodies that are not kept in a queue's index into the message stores.
+
+        Queues share a stored body, which gets one reference for each queue that has accepted the message.
+        """
         durable: dict[int, int] = {}
         transient: dict[int, int] = {}
         for queue, admission in admitted:
@@ -290,12 +328,15 @@ class MessageRouter:
 
 
 def _stores_transients(queue: QueueProcess) -> bool:
-    """Return whether a queue stores the transient messages that it is about to receive durably."""
+    """Return whether a queue must store the arriving transient messages durably, like persistent ones."""
     return queue.spec.always_persistent or (queue.live is not None and queue.live.claim.admit_transients())
 
 
 def fanouts(shares: Sequence[tuple[object, Sequence[int]]], count: int) -> list[int]:
-    """Return the number of shares that contain each of `count` messages."""
+    """Return, for each of a batch's `count` messages, the number of queues that it is routed to.
+
+    `shares` pairs each queue with the batch indexes of its messages.
+    """
     if len(shares) == 1 and len(shares[0][1]) == count:
         return [1] * count
     partial_shares = [positions for _, positions in shares if len(positions) < count]
@@ -307,14 +348,23 @@ def fanouts(shares: Sequence[tuple[object, Sequence[int]]], count: int) -> list[
 
 
 def _without_refused(shares: Shares, reasons: Mapping[int, str], outcome: int, confirm: PendingConfirm) -> Shares:
-    """Refuse messages before any queue sees them."""
+    """Record some messages of a batch as refused in `confirm`, and return `shares` without them.
+
+    `reasons` has the reason for each, by batch index. `shares` pairs each target queue with the indexes of its
+    messages.
+    """
     for at, reason in reasons.items():
         confirm.note([at], outcome, reason)
     return [(queue, [at for at in positions if at not in reasons]) for queue, positions in shares]
 
 
 def _extend_refusals(incoming: IncomingBatch, admitted: Admitted, confirm: PendingConfirm) -> None:
-    """Apply each refusal to the messages that repeat its ID, and to the queues that must not take a message alone."""
+    """Apply the further refusals that follow from those which the queues have made.
+
+    A queue that deduplicates by message ID also refuses the later messages of the batch that repeat a refused message's
+    ID. A message that must reach all its target queues or none is withdrawn from all of them if one has refused it. See
+    `AllOrNoneIfItFits` for the exception.
+    """
     for _, admission in admitted:
         admission.refuse_repetitions()
     if incoming.messages.targets:
@@ -322,7 +372,10 @@ def _extend_refusals(incoming: IncomingBatch, admitted: Admitted, confirm: Pendi
 
 
 def _withhold_untaken(admitted: Admitted, targets: Sequence[int]) -> None:
-    """Pass on nothing that its publisher will send again, or subscribers would get it again with each retry."""
+    """Do not relay refused or unroutable messages to MQTT subscribers, if their publisher will resend them.
+
+    The subscribers would otherwise get a copy with each retry.
+    """
     refused = {at for _, admission in admitted for at in admission.refused}
     for _, admission in admitted:
         unaddressed = admission.passing - admission.forwarded
@@ -336,7 +389,10 @@ def _without_passing(admission: Admission) -> Admission:
 
 
 def _takers(targets: list[int], admitted: Admitted, passing: Iterable[int]) -> list[int]:
-    """Return the number of target queues that neither refused each message nor only pass it on."""
+    """Return, for each message, the number of target queues that accept it for storage.
+
+    That is its count in `targets`, minus the queues that refuse it or only relay it to MQTT subscribers.
+    """
     takers = targets.copy()
     for position in passing:
         takers[position] -= 1

@@ -15,7 +15,10 @@ class _Node:
     def __init__(self) -> None:
         self.children: dict[str, _Node] = {}
         self.names: dict[Any, int] = {}
-        """Destinations whose pattern ends here, each with its place in the binding order."""
+        """The destinations that are bound with the pattern that ends at this trie node.
+
+        Each value is a serial number that gives the order in which the bindings were added.
+        """
 
 
 class RoutingTable(Generic[T]):
@@ -40,7 +43,7 @@ class RoutingTable(Generic[T]):
         node.names[name] = next(self._order)
 
     def remove(self, name: T, pattern: str) -> None:
-        """Undo `add`."""
+        """Remove the binding of a destination to a pattern."""
         words, path = pattern.split("."), [self._root]
         for word in words:
             path.append(path[-1].children[word])
@@ -55,7 +58,10 @@ class RoutingTable(Generic[T]):
         return tuple(sorted(order, key=order.__getitem__))
 
     def _find(self, words: list[str]) -> dict[T, int]:
-        """Match all patterns in parallel, word by word, so that repeated `#` causes no backtracking."""
+        """Return the destinations whose topic patterns match the `words` of an address, with their binding order.
+
+        All patterns are matched together, word by word, so that repeated `#` wildcards cause no backtracking.
+        """
         nodes: dict[_Node, bool] = {}
         _reach(nodes, self._root, is_hash=False)
         for word in words:
@@ -70,7 +76,10 @@ class RoutingTable(Generic[T]):
 
 
 def _reach(reached: dict[_Node, bool], node: _Node | None, *, is_hash: bool) -> None:
-    """Add a node, and those behind a `#` that matches no word. True marks a `#` node, which can consume more words."""
+    """Add a trie node to `reached`, with its chain of `#` children, since `#` can match zero words.
+
+    The value in `reached` is True for a `#` node, which can consume more words.
+    """
     while node is not None and node not in reached:
         reached[node] = is_hash
         node, is_hash = node.children.get("#"), True

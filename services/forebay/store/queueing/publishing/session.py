@@ -1,4 +1,7 @@
-"""A publisher's access to the hub: routes its batches, and counts their memory until they have their outcomes."""
+"""The session through which a publisher sends batches of messages to the Store's queues.
+
+It charges each batch to the memory budget until its messages are confirmed or refused.
+"""
 
 from collections.abc import Callable
 
@@ -13,7 +16,10 @@ UNCONFIRMED_OVERHEAD = 200
 
 
 class HubPublisher:
-    """While one is open, the hub checks its memory more often."""
+    """One publisher's session for sending messages to the Store's queues.
+
+    While any such session is open, the Store checks its memory use more often.
+    """
 
     def __init__(
         self,
@@ -24,14 +30,19 @@ class HubPublisher:
         pin: Callable[[int], None],
         minimum: MinimumReplicas,
     ) -> None:
-        """`read` validates messages and converts them to columns. `closed` is called by `close`.
+        """Create a publisher's session from the hub's callbacks.
 
-        `pin` is called with the memory of each batch, and with its negative once the batch has its outcomes.
+        `read` validates messages and converts them to an `IncomingBatch`. `closed` is called when the session closes.
+        `pin` charges memory: it is called with the bytes of each batch, and with the negated value once the batch's
+        results are known.
         """
         self.wake = wake
-        """Called when the result of `check_may_confirm` changes."""
+        """Callback for when confirms become possible or impossible, because of the number of in-sync replicas.
+
+        See `check_may_confirm`.
+        """
         self.unconfirmed = 0
-        """Number of its messages that await their confirm."""
+        """Number of this publisher's messages that await their confirm."""
         self._publish = publish
         self._read = read
         self._closed = closed
@@ -44,14 +55,19 @@ class HubPublisher:
         return not self._minimum.problem
 
     def check_may_confirm(self) -> bool:
-        """Return `may_confirm`. Raises `UnavailableError` if outcomes are held back and the service is stopping."""
+        """Return whether enough replicas are in sync to send confirms to the publisher.
+
+        Raises `UnavailableError` if there are too few and the service is stopping.
+        """
         problem = self._minimum.problem
         if problem and self._minimum.ended:
             raise UnavailableError("the store is shutting down: republish the unconfirmed messages", retry_after=0.1)
         return not problem
 
     def submit(self, messages: Messages, done: Callable[[PendingConfirm], None]) -> PendingConfirm:
-        """Route a batch, and return its outcomes, which `done` gets once all are known.
+        """Publish a batch of messages, and return the object that collects the result for each message.
+
+        `done` is called with that object once all messages are confirmed or refused.
 
         Raises `InvalidArgumentError`, and accepts none of the batch, if a message is malformed.
         """
@@ -71,6 +87,6 @@ class HubPublisher:
         return confirm
 
     def close(self) -> None:
-        """Stop calling `wake`."""
+        """End the publisher's session, after which `wake` is no longer called."""
         self.wake = lambda: None
         self._closed(self)

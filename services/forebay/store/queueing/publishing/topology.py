@@ -1,4 +1,4 @@
-"""Exchanges and bindings, and the queues that they select for a message. No I/O."""
+"""Keeps a Store's exchanges and bindings, and computes the queues to which a message is routed. No I/O."""
 
 from collections import Counter
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
@@ -22,28 +22,34 @@ BUILT_IN_EXCHANGES = {
 }
 """The exchanges of every virtual host, with their types."""
 MAX_CACHED_ADDRESSES = 10_000
-"""The cache of routes is cleared when it reaches this size."""
+"""Maximum number of cached routes. The cache is cleared when it is full."""
 DELAYED = "amq.delayed"
 """Name of the queue in which delayed messages wait."""
 
 
 class Trace(NamedTuple):
-    """Where a message goes."""
+    """The result of routing a message: its target queues, and the exchanges that delay it."""
 
     queues: tuple[str, ...]
     delayed_by: list[str]
-    """The exchanges that hold it back, for which `queues` has `DELAYED`."""
+    """The names of the delayed-message exchanges at which routing stopped until the message's delay ends.
+
+    If there are any, `queues` includes the internal delay queue, `DELAYED`.
+    """
     is_fixed: bool
-    """Whether that depends on nothing but the exchange and the routing key."""
+    """Whether the route depends only on the exchange and the routing key, and so can be cached."""
 
 
 class Subscribers(NamedTuple):
     """Clients that receive from `amq.topic` without a binding."""
 
     targets: Callable[[str, str], list[str]]
-    """Returns their queues for a virtual host and an address."""
+    """Function that returns the subscribers' queues for a virtual host and an address."""
     log: str
-    """The one of those that keeps a message only for as long as a subscriber needs it, or if it is retained."""
+    """Name of the internal queue that stores messages for MQTT subscribers.
+
+    It keeps a message only while a subscriber still needs it, or if it is a retained message.
+    """
 
 
 def _no_alternate(_exchange: str, /) -> str | None:
@@ -51,21 +57,27 @@ def _no_alternate(_exchange: str, /) -> str | None:
 
 
 class Topology:
-    """A Store's exchanges and bindings. A binding whose source or destination is missing has no effect meanwhile."""
+    """A Store's exchanges and bindings, which determine where messages are routed.
+
+    A binding is ignored for as long as its source or destination does not exist.
+    """
 
     def __init__(self, queues: Container[str]) -> None:
-        """Call `changed` after each change of `queues`."""
+        """Create a topology over the names in `queues`. Call `changed` after each change of that container."""
         self.exchanges: dict[str, ExchangeSpec] = {}
         self.bindings: Counter[Binding] = Counter()
-        """Each binding with the number of its owners: a resource and a client can both define it."""
+        """All bindings, each with the number of times that it is defined.
+
+        The number exceeds 1 if, for example, a Kubernetes resource and a client both define the binding.
+        """
         self.subscribers: Subscribers | None = None
-        """None until the Store has had any."""
+        """The MQTT subscribers that receive from `amq.topic`, or None until the Store has had any."""
         self.version = 0
-        """Increases whenever a route may have changed."""
+        """A counter that increases whenever a route may have changed."""
         self._queues = queues
         self._default_alternate = _no_alternate
         self._configured: Counter[Binding] = Counter()
-        """The part of `bindings` that resources own."""
+        """The bindings that Kubernetes resources define, each with the number of times that they define it."""
         self._watchers: list[Callable[[], None]] = []
         self._suspended: set[Binding] = set()
         self._suspended_forwardings: set[tuple[str, bool]] = set()
@@ -76,23 +88,29 @@ class Topology:
         self.add_host(DEFAULT_HOST)
 
     def changed(self) -> None:
-        """Forget the cached routes, and notify the watchers."""
+        """Handle a change of the queues, exchanges or bindings.
+
+        Clear the cache of routing results, and call the callbacks that were registered with `watch`.
+        """
         self._cache = {}
         self.version += 1
         while self._watchers:
             self._watchers.pop()()
 
     def watch(self, on_change: Callable[[], None]) -> None:
-        """Call a function once, when a route may have changed."""
+        """Register `on_change` to be called once, the next time that the routing of messages may have changed."""
         self._watchers.append(on_change)
 
     def set_subscribers(self, subscribers: Subscribers) -> None:
-        """Route to subscribers too."""
+        """Make `amq.topic` also route messages to these subscribers, which have no bindings."""
         self.subscribers = subscribers
         self.changed()
 
     def set_default_alternates(self, alternate_of: Callable[[str], str | None]) -> None:
-        """Change the alternate exchanges of the exchanges that name none themselves."""
+        """Set the function that returns the default alternate exchange for an exchange name.
+
+        The default applies to exchanges that do not specify their own alternate exchange.
+        """
         self._default_alternate = alternate_of
         self.changed()
 
@@ -116,7 +134,11 @@ class Topology:
         self.changed()
 
     def bind(self, binding: Binding) -> None:
-        """Add a binding, or one more owner of it."""
+        """Add a binding.
+
+        If it exists already, increase its reference count. For example, a Kubernetes resource and a client can both
+        define the same binding.
+        """
         self.bindings[binding] += 1
         if self.bindings[binding] == 1:
             self._from.setdefault(binding.source, {})[binding] = None
@@ -126,7 +148,7 @@ class Topology:
             self.changed()
 
     def unbind(self, binding: Binding) -> None:
-        """Undo one call of `bind`."""
+        """Decrease a binding's reference count, and remove the binding when the count reaches 0."""
         self.bindings[binding] -= 1
         if not self.bindings[binding]:
             del self.bindings[binding]
@@ -137,13 +159,16 @@ class Topology:
             self.changed()
 
     def suspend(self, binding: Binding, suspended: bool) -> None:
-        """Stop or resume the flow through a client's binding."""
+        """Stop or resume routing messages through a binding that a client has declared."""
         if suspended != (binding in self._suspended):
             self._suspended ^= {binding}
             self.changed()
 
     def is_suspended(self, binding: Binding) -> bool:
-        """Return whether a binding routes nothing, which is never so if a resource defines it too."""
+        """Return whether a binding is suspended, so that it routes no messages.
+
+        A binding that is also defined by a Kubernetes resource is never suspended.
+        """
         return binding in self._suspended and self.bindings[binding] == 1
 
     def suspend_forwarding(self, source: str, *, from_exchange: bool, suspended: bool) -> None:
@@ -153,11 +178,11 @@ class Topology:
             self.changed()
 
     def is_forwarding_suspended(self, source: str, *, from_exchange: bool) -> bool:
-        """Return whether that flow is stopped."""
+        """Return whether a queue's dead-letter route, or an exchange's alternate route, is suspended."""
         return (source, from_exchange) in self._suspended_forwardings
 
     def rebind(self, old: Iterable[Binding], new: Iterable[Binding]) -> None:
-        """Replace the bindings of some resources."""
+        """Replace the bindings `old`, which Kubernetes resources defined, with the bindings `new`."""
         for binding in new:
             self._configured[binding] += 1
             self.bind(binding)
@@ -187,7 +212,7 @@ class Topology:
         return found
 
     def fixed_route(self, exchange: str, key: str) -> tuple[str, ...] | None:
-        """Like `route`, but return None if that depends on the rest of the message."""
+        """Return the queues for an exchange and routing key, or None if they depend on the rest of the message."""
         self.route(exchange, key)
         return self._cache.get((exchange, key))
 
@@ -206,9 +231,10 @@ class Topology:
     def trace(
         self, exchange: str | None, key: str, message: pb.Message, *, delay: bool = True, copies: Sequence[str] = ()
     ) -> Trace:
-        """Like `route`, with details and without the cache. Without `delay`, no exchange holds the message back.
+        """Route a message without using the route cache, and return the detailed result.
 
-        Each exchange on the way matches the further routing keys in `copies` together with `key`.
+        If `delay` is False, delayed-message exchanges route the message at once. `copies` has additional routing keys,
+        which each exchange on the way matches as well as `key`.
         """
         delayed_by = []
         queues: dict[str, None] = {}
@@ -227,18 +253,18 @@ class Topology:
             # An empty address has always matched `*`; an empty routing key of AMQP does not.
             matches = self._match(spec, key, message, empty_is_word=exchange is None)
             if copies and spec.type != CONSISTENT_HASH:
-                matches = [*matches, *(each for copy in copies for each in self._match(spec, copy, message))]
+                matches = [*matches, *(b for copy in copies for b in self._match(spec, copy, message))]
             bindings = [
-                each
-                for each in matches
-                if each.destination in (self.exchanges if each.to_exchange else self._queues)
-                and not (self._suspended and self.is_suspended(each))
+                binding
+                for binding in matches
+                if binding.destination in (self.exchanges if binding.to_exchange else self._queues)
+                and not (self._suspended and self.is_suspended(binding))
             ]
-            pending += [each.destination for each in bindings if each.to_exchange]
-            queues.update({each.destination: None for each in bindings if not each.to_exchange})
+            pending += [binding.destination for binding in bindings if binding.to_exchange]
+            queues.update({binding.destination: None for binding in bindings if not binding.to_exchange})
             if local == TOPIC_EXCHANGE and self.subscribers:
-                for each_key in (key, *copies):
-                    queues.update(dict.fromkeys(self.subscribers.targets(host, each_key)))
+                for route_key in (key, *copies):
+                    queues.update(dict.fromkeys(self.subscribers.targets(host, route_key)))
             if not bindings and (alternate := self._alternate(spec)) is not None:
                 pending.append(alternate)
         return Trace(tuple(queues), delayed_by, cacheable)

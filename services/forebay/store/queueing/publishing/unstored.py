@@ -1,4 +1,7 @@
-"""Tells a publisher why a message that no queue has refused is not on disk. No I/O."""
+"""Explains, in a publisher's confirm, why a message is not on disk although no queue refused it.
+
+Such a message is transient or unrouted. No I/O.
+"""
 
 from collections import defaultdict
 from collections.abc import Sequence
@@ -15,7 +18,7 @@ from forebay.util.qualified_names import describe, split
 def note_transient(
     incoming: IncomingBatch, admitted: Sequence[tuple[QueueProcess, Admission]], confirm: PendingConfirm
 ) -> None:
-    """Mark the confirmed messages that no queue stores durably."""
+    """Change the result of each confirmed message to `TRANSIENT` if no queue stores that message durably."""
     transients = incoming.transients
     durable: set[int] = set()
     for queue, admission in admitted:
@@ -28,7 +31,11 @@ def note_transient(
 
 
 def explain_unrouted(messages: Messages, confirm: PendingConfirm) -> None:
-    """Give each unrouted message a reason. It omits the address, so that consecutive messages share a confirm."""
+    """Add an explanation to the confirm of each message that was routed to no queue.
+
+    The text leaves out the routing key. Consecutive messages then have the same text, and can be reported in one
+    confirm.
+    """
     routes: dict[tuple[str, str], list[int]] = defaultdict(list)
     for at in confirm.unrouted():
         message = messages.read[at]

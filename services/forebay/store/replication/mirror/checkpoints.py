@@ -1,4 +1,7 @@
-"""Runs a mirror's checkpoints in the background, so that no step waits for them."""
+"""Checkpoints (compacts) a mirror's queue indexes in the background.
+
+The mirror can thus keep applying the primary's changes without waiting for a checkpoint.
+"""
 
 import asyncio
 from contextlib import suppress
@@ -9,14 +12,14 @@ from forebay.runtime.tasks import finished, in_thread
 
 
 class Checkpoints:
-    """Runs one at a time, as the trimmer does beside it."""
+    """Runs a mirror's index checkpoints in the background, one at a time."""
 
     def __init__(self) -> None:
         self._due: dict[QueueIndex, None] = {}
         self._task: asyncio.Task[None] | None = None
 
     def add(self, index: QueueIndex) -> None:
-        """Checkpoint an index, unless that is no longer due at its turn."""
+        """Schedule a background checkpoint of a queue index. It is skipped if it is no longer due by then."""
         self._due[index] = None
         if self._task is None or self._task.done():
             self._task = asyncio.ensure_future(self._run())
@@ -31,7 +34,7 @@ class Checkpoints:
                     await finished(in_thread(partial(index.checkpoint, taken_only=True)))
 
     async def stop(self) -> None:
-        """Drop those that have not begun, and wait for the one that has."""
+        """Discard the checkpoints that have not begun, and wait for the running one."""
         self._due.clear()
         if self._task:
             await asyncio.wait([self._task])

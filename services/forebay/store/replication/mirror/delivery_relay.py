@@ -11,11 +11,13 @@ from forebay.store.replication.mirror.publish_relay import Box
 
 
 class DeliveryRelay:
-    """Counts the responses that clients have not read yet.
+    """Limits the memory that a mirror uses to pass Consume responses from the primary to its clients.
 
-    The primary paces its deliveries by what the mirror reads, and the mirror cannot withdraw a pending read.
-    It can only drop a response that does not fit. It does so under the same condition as `StreamMonitor`, which soon
-    makes room by closing the connections that hold the memory.
+    The primary sends responses as fast as the mirror reads them, and the mirror cannot cancel a read that it has
+    started. If a large response arrives when memory is full, the mirror therefore drops it and ends that stream.
+
+    Memory counts as full at the same threshold that `StreamMonitor` uses. That class soon frees memory, by closing the
+    connections that use it.
     """
 
     def __init__(self, process: ProcessMemory = PROCESS) -> None:
@@ -24,7 +26,10 @@ class DeliveryRelay:
 
     @contextmanager
     def sending(self, response: Box) -> Iterator[None]:
-        """Count a response during the block. Raises `UnavailableError` if there is no memory for it."""
+        """Count a Consume response against the mirror's memory while the `with` block sends it to a client.
+
+        Raises `UnavailableError` if the mirror has no memory for the response.
+        """
         size = len(response[0])
         if size >= SMALL_BYTES:
             self._process.expect(size)

@@ -1,4 +1,8 @@
-"""Answers a primary's steps, and keeps it from taking a mirror's own housekeeping for a failure."""
+"""Sends a mirror's acknowledgements for the batches of changes that it receives from the primary.
+
+While maintenance work, such as creating queues, delays an acknowledgement, the mirror sends heartbeats so that the
+primary keeps waiting.
+"""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -12,13 +16,20 @@ from forebay.store.replication.primary.link import STALL_SECONDS
 
 INTERVAL_SECONDS = 1.0
 CHORE_SECONDS = 30.0
-"""A single piece of housekeeping that takes longer counts as stuck."""
+"""Seconds after which one maintenance task on a mirror, such as creating queues, counts as stuck.
+
+The mirror then stops sending heartbeats to the primary.
+"""
 
 Respond = Callable[[pb.FollowResponse], Awaitable[None]]
 
 
 class StepAnswers:
-    """The answers of one stream. To a primary of any release, a repeated answer is a sign of life."""
+    """Sends a mirror's acknowledgement for each batch of changes on one replication stream.
+
+    To show that it is still working on a batch, the mirror repeats its previous acknowledgement. Primaries of all
+    releases accept that as a heartbeat.
+    """
 
     def __init__(self, replica: Replica, disk: DiskMonitor, respond: Respond) -> None:
         self._replica = replica
@@ -28,7 +39,11 @@ class StepAnswers:
         self._pause_seconds = 0.0
 
     async def answer(self, last: pb.FollowRequest, storing: Awaitable[None]) -> None:
-        """Store a step and answer its last request. If trimming lags, the next answer asks for a pause."""
+        """Wait until `storing` has stored a batch of changes from the primary, and acknowledge the batch.
+
+        `last` is the batch's final gRPC request. If the mirror has fallen behind in trimming its write-ahead log, the
+        next acknowledgement asks the primary to pause its publishers.
+        """
         await self._finish(storing)
         inventory = await self._replica.describe(last.inventory) if last.HasField("inventory") else None
         self._last_step = last.step
@@ -38,7 +53,11 @@ class StepAnswers:
             await self._finish(self._replica.wait_for_memory())
 
     async def _finish(self, work: Awaitable[None]) -> None:
-        """Run work to its end, even if the caller is cancelled. Repeat the last answer while the delay is explained."""
+        """Wait for `work` to finish, even if the caller is cancelled, and send heartbeats to the primary.
+
+        A heartbeat repeats the previous acknowledgement. Heartbeats are sent only while the delay has a known, harmless
+        cause, such as a maintenance task on this mirror.
+        """
         task = asyncio.ensure_future(work)
         chore, waited = self._replica.chore, 0.0
         try:

@@ -1,4 +1,7 @@
-"""The mirror's side of referring clients to the primary. `forebay.protocols.referrals` describes the steps."""
+"""Lets a mirror redirect gRPC clients to the primary, instead of forwarding their streams.
+
+`forebay.protocols.referrals` describes the protocol.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Collection
@@ -31,40 +34,56 @@ from forebay.runtime.grpc.open_calls import OpenCall
 from forebay.runtime.network.address import parse_address
 
 PROBE_SECONDS = 2.0
-"""Time for a client to end an answered watch. Its gRPC would discard headers that arrive together with the status."""
+"""Seconds that a pod keeps a client's watch call open after its final answer about the primary.
+
+The client normally ends the call itself in that time. If the pod ended it at once, the response headers could arrive
+together with the status, and the client's gRPC library would discard them.
+"""
 SERVING = HealthCheckResponse(status=HealthCheckResponse.SERVING).SerializeToString()
 
 
 class Referrals:
-    """Offers clients the primary's address, and tells them when that pod has been replaced."""
+    """Redirects gRPC clients from a mirror to the primary, and notifies them when the primary changes."""
 
     def __init__(
         self, name: str, address: Callable[[str], str], cluster_id: Callable[[], str], epoch: Callable[[], int]
     ) -> None:
-        """`name` is that of this pod. `address` returns the address of any pod, and `epoch` the highest known one."""
+        """Create the object with which the pod `name` redirects its clients to the primary.
+
+        `address` returns the address of a pod, given its name. `epoch` returns the latest known election term.
+        """
         self._peers: Collection[str] = ()
         self._login_port = 0
         """The port for clients that have a password instead of a certificate; 0 if there is none."""
         self._limited_hosts: set[str] = set()
-        """The virtual hosts that limit their connections."""
+        """The names of the virtual hosts that have a `maxConnections` limit."""
         self._name = name
         self._address = address
         self._cluster_id = cluster_id
         self._epoch = epoch
         self._primary = ""
         self._latest = ""
-        """The last known primary, which may be this pod."""
+        """The name of the most recent primary that this pod knows of, which may be this pod itself.
+
+        It keeps its value while there is no primary.
+        """
         self._is_mirror = True
         self._replaced = asyncio.Event()
 
     def configure(self, spec: StoreSpec, peers: Collection[str]) -> None:
-        """Apply the Store's listeners and limits, and the names of its other pods."""
+        """Update the settings for redirecting clients: the login port and the virtual hosts' connection limits.
+
+        `peers` are the names of the Store's other pods.
+        """
         self._peers = peers
         self._login_port = spec.listeners.grpcs.port if spec.listeners.grpcs else 0
         self._limited_hosts = {host.name for host in spec.virtual_hosts if host.limits.max_connections is not None}
 
     def set_primary(self, name: str) -> None:
-        """End all watches, and refer to another pod. Without a name, refer to none."""
+        """Redirect clients to the pod `name` from now on, or to no pod if `name` is empty.
+
+        Clients that are watching the former primary through this pod are notified.
+        """
         self._primary = "" if name == self._name else name
         self._latest = name or self._latest
         self._is_mirror = bool(self._primary)
@@ -72,7 +91,10 @@ class Referrals:
         self._replaced = asyncio.Event()
 
     def offer(self, call: OpenCall) -> UnavailableError | None:
-        """Return the error that refers a stream to the primary, or None if it has to be forwarded."""
+        """Return the error that tells a client to open its stream directly on the primary.
+
+        Return None if this mirror has to forward the stream instead.
+        """
         accepted = call.metadata.get(ACCEPTS)
         if accepted is None or not self._primary:
             return None
@@ -87,7 +109,10 @@ class Referrals:
         return UnavailableError(problem, reason=NOT_PRIMARY, retry_after=0.0, facts={ADDRESS: address, POD: pod})
 
     def describe_primary(self, call: OpenCall) -> Metadata:
-        """Return the response metadata with which a client can watch the primary."""
+        """Return gRPC response metadata that names the current primary and lists the mirrors' addresses.
+
+        A client uses it to watch for a change of primary.
+        """
         if not (self._latest and self._peers):
             return ()
         addresses = [self._address_for(name, call) for name in (self._name, *self._peers) if name != self._latest]
@@ -99,7 +124,7 @@ class Referrals:
         )
 
     def _address_for(self, name: str, call: OpenCall) -> str:
-        """Return the address at which a caller may use a pod; empty if there is none."""
+        """Return the address at which the caller can connect directly to the pod `name`; empty if none."""
         caller = call.caller
         address = parse_address(self._address(name).rpartition("@")[2])
         # Behind a port-forward or a sidecar, the caller has rights that its own connection would lack.
@@ -110,7 +135,7 @@ class Referrals:
         return str(address)
 
     def watch(self, pod: str, call: OpenCall, context: Context) -> AsyncIterator[bytes]:
-        """Serve a watch of a pod."""
+        """Serve a client's long-running call that watches whether `pod` is still the primary."""
         try:
             epoch = int(call.metadata.get(EPOCH, ""))
         except ValueError:
@@ -119,7 +144,11 @@ class Referrals:
         return self._report_successor(self._name_of(pod, call), epoch, context, has_heartbeats=has_heartbeats)
 
     async def _confirm_referral(self, pod: str, call: OpenCall, context: Context) -> AsyncIterator[bytes]:
-        """Serve a watch that lasts for as long as this pod would forward to the watched one."""
+        """Serve the watch call with which a redirected client verifies that `pod` is the primary.
+
+        If `pod` is this pod, say so and end the call shortly afterwards. If this mirror knows `pod` as the primary,
+        keep the call open until the primary changes.
+        """
         replaced = self._replaced
         if pod == self._identity(self._name, call):
             await context.send_initial_metadata(((ABOUT_POD, ITSELF),))
@@ -134,7 +163,11 @@ class Referrals:
     async def _report_successor(
         self, name: str, epoch: int, context: Context, *, has_heartbeats: bool
     ) -> AsyncIterator[bytes]:
-        """Serve a watch that lasts until another pod has replaced the primary of an epoch, or this one stops."""
+        """Serve a client's watch call, and tell the client when the pod `name` is no longer the primary.
+
+        `epoch` is the number of that pod's term as the primary. The call ends once another pod has replaced it, or when
+        this pod stops.
+        """
         if not name:
             return
         await context.send_initial_metadata(((ABOUT_POD, MIRROR),))
@@ -150,7 +183,10 @@ class Referrals:
         await asyncio.sleep(PROBE_SECONDS)
 
     def _name_of(self, pod: str, call: OpenCall) -> str:
-        """Return the name of the other pod that has an identity; empty if none has."""
+        """Translate `pod`, an opaque pod ID that was given to a client, to the name of one of the other pods.
+
+        Return "" if no other pod has that ID.
+        """
         for name in self._peers:
             identity = self._identity(name, call)
             if pod in (identity, for_any_caller(identity)):
@@ -168,7 +204,11 @@ async def _wait_until_heartbeat(event: asyncio.Event) -> None:
 
 
 def _caller_digest(call: OpenCall) -> str:
-    """Summarize what decides a caller's rights and the meaning of its names. A proxy may have replaced any of it."""
+    """Return a hash of who a gRPC caller is: its address, TLS identity, user name and virtual host.
+
+    These details determine the caller's permissions and the meaning of its queue names. A proxy may change any of them,
+    so the same client can look different to two pods.
+    """
     host = "" if call.caller.loopback else call.origin.rpartition(":")[0]
     username, _ = read_credentials(call.metadata) or ("", b"")
     traits = host, call.caller.secure, call.caller.names, username, read_virtual_host(call.metadata)

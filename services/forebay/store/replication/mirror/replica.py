@@ -1,6 +1,7 @@
-"""The data of a mirror: the message store and the queue indexes, changed as the primary directs.
+"""A mirror's copy of the primary's messages and queue indexes, updated from the replication stream.
 
-No queue runs here. When the mirror is promoted, its queues take over the open storage and indexes.
+A mirror only stores this data, and serves no queues. If it becomes the primary, it starts its queues on the storage
+that is already open.
 """
 
 import asyncio
@@ -31,18 +32,25 @@ from forebay.store.storage import Storage, closed_on_error
 
 ID_BYTES = 16
 EMBEDDED_ID = bytes(ID_BYTES)
-"""Releases before 0.6.0 list this ID for a removed message that has no body in the message store."""
+"""A placeholder ID of all zeros, for a message whose body is stored inside the queue index.
+
+Primaries before release 0.6.0 send it in the list of the bodies to release when messages are removed. The mirror
+ignores it.
+"""
 READ_MESSAGES = 1024
 OPENED_AT_ONCE = 16
-"""Queues that are created side by side, so that a mirror keeps up with its primary."""
+"""Maximum number of queues that a mirror creates concurrently.
+
+Creating several at once lets it keep up with the primary.
+"""
 
 T = TypeVar("T")
 
 
 class Replica:
-    """An open replica; create it with `open`.
+    """One pod's copy of the Store's queues and messages. Create it with `open`.
 
-    Call one method at a time. They raise `MessageStoreError` or `OSError`.
+    Call only one method at a time. Methods raise `MessageStoreError` or `OSError`.
     """
 
     def __init__(self, directory: Path, storage: Storage) -> None:
@@ -51,10 +59,14 @@ class Replica:
         self.queues: dict[str, list[LoggedIndex]] = {}
         """The index of each priority level, by the ID of the queue."""
         self.failed = False
-        """A step has failed, so the replica has to be reopened."""
+        """Whether applying a batch of the primary's changes has failed, so that the replica has to be reopened."""
         self.checkpoints = Checkpoints()
         self.chore: object | None = None
-        """Identifies the housekeeping that a step is waiting for: queues being created or erased, or a trim."""
+        """Identifies the maintenance task that replication is waiting for; None if there is none.
+
+        Such tasks are creating queues, erasing queues and trimming the write-ahead log. Each task gets a new object, so
+        that a caller can tell one long task from several short ones.
+        """
         self._changed: dict[LoggedIndex, None] = {}
         self._moved: list[tuple[LoggedIndex, range]] = []
         self._released: list[bytes] = []
@@ -82,7 +94,7 @@ class Replica:
             share_marks(self.queues[uid])
 
     async def close(self) -> None:
-        """Write everything and close it."""
+        """Write all pending changes to disk, and close the replica's files."""
         await self.checkpoints.stop()
         await self.storage.close()
 
@@ -93,49 +105,56 @@ class Replica:
     # Inspection
     @property
     def messages(self) -> int:
-        """Messages in all queues."""
+        """The total number of messages in all of the replica's queues."""
         return sum(map(len, self._indexes()))
 
     def was_cut_off(self) -> bool:
-        """Return whether recovery found a file missing or torn, which a power loss and damage both cause."""
+        """Return whether recovery found a missing file or a torn write in this replica.
+
+        Either a power loss or damage to the disk can be the cause.
+        """
         return bool(self.storage.wal.report.torn) or any(
             index.report.torn or not index.report.files for index in self._indexes()
         )
 
     def can_locate_damage(self) -> bool:
-        """Return whether recovery has found damage only in bodies and segments, whose messages can be asked for."""
+        """Return whether it is known exactly which messages this replica has lost to disk damage.
+
+        If so, other replicas can be asked for those messages. It is known if recovery found damage only in message
+        bodies and in the segment files of queue indexes.
+        """
         storage = self.storage
         if storage.damage.inherited or storage.wal.report.damaged or storage.vanished:
             return False
         return all(index.has_only_segment_damage for index in self._indexes())
 
     def inventory(self) -> list[pb.QueueInventory]:
-        """Describe what each queue holds."""
+        """List the sequence numbers of the messages in each queue, for comparison with the primary."""
         return [
             pb.QueueInventory(uid=uid, levels=map(inventory.of_level, levels))
             for uid, levels in sorted(self.queues.items())
         ]
 
     async def describe(self, request: pb.InventoryRequest) -> pb.InventoryResponse:
-        """Describe a part of the replica."""
-        windows = [inventory.of_window(find_index(self.queues, each.uid, each.level), each) for each in request.windows]
+        """Return the mirror's inventory of the requested ranges of its queues, for the primary to compare."""
+        windows = [inventory.of_window(find_index(self.queues, w.uid, w.level), w) for w in request.windows]
         outline = inventory.outline(self.queues, await self.catalog()) if request.outline else None
         return pb.InventoryResponse(windows=windows, outline=outline)
 
     async def catalog(self) -> bytes:
-        """Return the content of the catalog file, if there is one."""
+        """Return the content of the replica's data catalog file, or empty bytes if the file does not exist."""
         path = self.directory / catalog_file.NAME
         return await in_thread(lambda: path.read_bytes() if path.exists() else b"")
 
     async def ids(self, probes: Sequence[pb.MirrorProbe]) -> list[bytes]:
-        """Return the ID of each message."""
+        """Return the ID of the message under each requested sequence number, for comparison with the primary."""
         return await in_thread(
-            lambda: [message_id(find_index(self.queues, each.uid, each.level), each.seq) for each in probes]
+            lambda: [message_id(find_index(self.queues, probe.uid, probe.level), probe.seq) for probe in probes]
         )
 
     # Changes
     async def apply(self, step: ReceivedStep, *, sync: bool) -> None:
-        """Apply a step. `sync` makes it durable, with all steps before it."""
+        """Apply one batch of changes (a step) from the primary. `sync` makes it durable, with all earlier ones."""
         self.failed = True
         puts = self._puts(step.changes, step.bodies) if step.bodies else []
         logs_bodies = bool(puts) and all(map(self._is_routine, step.changes)) and self.storage.trimmer.accepts(puts)
@@ -159,12 +178,20 @@ class Replica:
         self.failed = False
 
     def _withhold_changes(self) -> None:
-        """Keep the indexes from writing their parts of a failed step when they close, which could split a move."""
+        """Prevent the queue indexes from saving a partly applied batch of changes when they are closed.
+
+        The batch may move messages between two queues, and saving only one queue's half would break the atomicity of
+        that move.
+        """
         for index in self._changed:
             index.tie()
 
     def _is_routine(self, change: pb.QueueChange) -> bool:
-        """Return whether no checkpoint can store a change, or the earlier ones, before the log has the step."""
+        """Return whether a replicated change is safe to apply before it is in the write-ahead log.
+
+        That is so for newly published messages, acknowledgements, moves, and updates of delivery counts and named
+        counters. These cannot cause a checkpoint to save changes that the log does not have yet.
+        """
         kind = change.WhichOneof("change")
         if kind == "published":
             index = find_index(self.queues, change.uid, change.level)
@@ -172,7 +199,10 @@ class Replica:
         return kind in ("acknowledged", "moved", "delivered", "marked")
 
     def _puts(self, changes: Sequence[pb.QueueChange], bodies: dict[bytes, list[bytes]]) -> list[Put]:
-        """Return the bodies of new messages, with a reference for each queue."""
+        """Return the message store writes for the bodies of the new messages in these replicated changes.
+
+        Each body gets one reference for every queue that does not have the message yet.
+        """
         references: Counter[bytes] = Counter()
         for change in changes:
             if change.HasField("published"):
@@ -228,7 +258,7 @@ class Replica:
 
     async def _open_side_by_side(self, batch: dict[str, Sequence[int]]) -> None:
         # All of them end before an error is raised, because the replica is closed after that.
-        opening = asyncio.gather(*(self._open_queue(*each) for each in batch.items()), return_exceptions=True)
+        opening = asyncio.gather(*(self._open_queue(*item) for item in batch.items()), return_exceptions=True)
         for error in await self._as_chore(opening):
             if error:
                 raise error
@@ -238,7 +268,7 @@ class Replica:
         present = self.queues.get(uid, [])
         if present and present != [self.storage.preloaded.get(directory) for directory in directories[: len(present)]]:
             await self._erase(uid)  # the primary has created it again, with other priorities
-        elif len(present) == len(next_seqs) and all(map(int.__ge__, (each.next_seq for each in present), next_seqs)):
+        elif len(present) == len(next_seqs) and all(map(int.__ge__, (i.next_seq for i in present), next_seqs)):
             return
 
         def open_levels() -> list[LoggedIndex]:
@@ -311,7 +341,10 @@ class Replica:
         self.storage.persistent.remove(released)
 
     def start_housekeeping(self) -> float:
-        """Start the checkpoints and the trim that are due after a step. Returns the publishers' pause in seconds."""
+        """Start the index checkpoints and the write-ahead log trimming that are due after a batch of changes.
+
+        Return the seconds for which the primary should pause its publishers, so that the trimming can keep up.
+        """
         changed, self._changed = self._changed, {}
         for index in changed:
             if index.checkpoint_due:
@@ -319,7 +352,10 @@ class Replica:
         return self.storage.trimmer.check()
 
     async def wait_for_memory(self) -> None:
-        """Wait while the trim lags too far for another step."""
+        """Wait while the queue indexes use too much memory to accept more changes from the primary.
+
+        This gives the cleanup of the write-ahead log time to catch up.
+        """
         await self._as_chore(self.storage.trimmer.wait_for_memory())
 
 
@@ -329,7 +365,10 @@ def _directories(uid: str, levels: int, *, nested: bool) -> list[str]:
 
 
 def _held(index: LoggedIndex | None, seqs: range) -> bytearray:
-    """Return a flag for each number: 1 if the index holds it."""
+    """Return one byte for each sequence number in `seqs`: 1 if the queue index holds that message, else 0.
+
+    The index does not hold acknowledged messages.
+    """
     flags = bytearray(len(seqs))
     for held in () if index is None else index.holding(seqs):
         flags[held.start - seqs.start : held.stop - seqs.start] = b"\1" * len(held)
@@ -337,7 +376,10 @@ def _held(index: LoggedIndex | None, seqs: range) -> bytearray:
 
 
 def _read_stored_ids(index: LoggedIndex, ranges: Sequence[range]) -> list[bytes]:
-    """Return the IDs of those of these messages that are in the message store. Blocks."""
+    """Return the message store IDs of the bodies of the messages in these sequence ranges.
+
+    Bodies that are kept in the queue index itself are skipped. This blocks.
+    """
     ids = []
     for chunk in chunks(ranges, READ_MESSAGES):
         for run in (batch_to_run(batch) for seqs in chunk for batch in index.read_batches(seqs)):

@@ -1,4 +1,7 @@
-"""A pod's role as a mirror: it stores what the primary of the latest epoch sends."""
+"""The mirror role of a Store's pod, in which it stores the changes that the current primary sends.
+
+Changes from a primary that has been replaced are refused.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -25,29 +28,45 @@ from forebay.store.replication.steps import ReceivedStep
 log = structlog.stdlib.get_logger(__name__)
 
 FAILOVER_SECONDS = 10.0
-"""Time that an in-sync mirror stays ready without a primary. Its clients wait for the next one meanwhile."""
+"""Seconds for which an in-sync mirror still reports itself as ready after it has lost its primary.
+
+Its clients use that time to wait for the next primary.
+"""
 STALE_RENEWAL_SECONDS = 2.0
-"""A renewal that is seen this soon after the primary fell silent may have been its last."""
+"""Seconds after the primary's last message during which a mirror ignores renewals of the Lease.
+
+The primary may have made such a renewal just before it failed, so the renewal does not prove that it is still running.
+"""
 RESERVE_BYTES = 64 << 20
-"""Free space that a full copy must leave."""
+"""Bytes of disk space that must remain free after a mirror receives a full copy of the primary's data."""
 
 Requests = AsyncIterator[pb.FollowRequest]
 
 
 class Mirror:
-    """Serves one stream at a time. A valid new one ends the one before."""
+    """The mirror role of a pod, which applies a primary's replication stream.
+
+    A valid new stream ends the previous one.
+    """
 
     def __init__(
         self, name: str, volume: Volume, lease: StoreLease, clock: Clock, on_primary: Callable[[str], None]
     ) -> None:
-        """`on_primary` is called with the name of the primary, or with an empty one, whenever that is learned."""
+        """Create the mirror role of the pod `name`.
+
+        `on_primary` is called with the primary's name whenever that is learned, and with "" when the replication stream
+        ends or the Lease is free.
+        """
         self.volume = volume
         self.accepting = False
-        """It follows primaries: neither before it is configured, nor once it is the primary or is stopping."""
+        """Whether this pod accepts replication streams.
+
+        It does not before it is configured, once it is the primary, or while it stops.
+        """
         self.available = False
-        """It would stand for election."""
+        """Whether this pod is willing to be elected as the primary."""
         self.following = ""
-        """The primary whose stream is open."""
+        """The name of the primary whose replication stream is open; empty if there is none."""
         self.disk_problem = ""
         self.stream_ended = asyncio.Event()
         self._name = name
@@ -56,11 +75,14 @@ class Mirror:
         self._on_primary = on_primary
         self._stream_lock = asyncio.Lock()
         self._stream: asyncio.Timeout | None = None
-        """Ends the current stream. Cancelling its task instead would send the primary no status."""
+        """A timeout around the current replication stream, which is expired on purpose to end the stream.
+
+        Cancelling the stream's task would also end it, but the primary would then receive no gRPC status.
+        """
         self._generation = 0
         self._heard_at = self._in_sync_at = -inf
         self._complete = False
-        """The current stream has brought the replica up to date."""
+        """Whether this mirror has fully caught up with the primary on the current replication stream."""
 
     # Status
     def status(self) -> pb.ReplicaStatus:
@@ -82,7 +104,10 @@ class Mirror:
 
     @property
     def in_sync(self) -> bool:
-        """Whether it could be elected, and has a primary or has lost it only just now."""
+        """Whether this mirror is up to date, so that it could be elected as the primary.
+
+        It must also be following a primary, or have done so within the last `FAILOVER_SECONDS`.
+        """
         recent = self._clock.monotonic() - self._in_sync_at < FAILOVER_SECONDS
         record = self._lease.record
         return recent and not self.volume.state.incomplete and (self._name in record.members or not record.members)
@@ -97,7 +122,10 @@ class Mirror:
         return self._clock.monotonic() - self._heard_at
 
     def observe(self, *, renewed: bool) -> None:
-        """Learn from the Lease, which has just been read."""
+        """Update which pod this mirror regards as the primary, after the Lease has been read.
+
+        `renewed` says whether the Lease's holder has renewed it.
+        """
         lease = self._lease
         self.available = self.accepting
         if renewed and self._complete:  # a primary that predates `Replicate` sends no heartbeats
@@ -115,7 +143,10 @@ class Mirror:
 
     # Fencing
     async def fence(self, epoch: int) -> bool:
-        """Stop following primaries below an epoch, durably. Returns False if it knew that epoch, or a later one."""
+        """Record the election term `epoch` on disk, and refuse primaries of earlier terms from now on.
+
+        Return False if this mirror already knew of that term or a later one.
+        """
         if epoch <= self.volume.state.epoch:
             return False
         self._end_stream()
@@ -127,24 +158,30 @@ class Mirror:
         return later
 
     def end(self) -> None:
-        """Stop following permanently."""
+        """End the current replication stream, and accept no more.
+
+        The pod's status then reports it as unavailable for election.
+        """
         self.accepting = self.available = False
         self._end_stream()
 
     async def ended(self) -> None:
-        """Wait until no stream uses the volume."""
+        """Wait until the current replication stream, if any, has ended and no longer writes to the volume."""
         async with self._stream_lock:
             pass
 
     def _end_stream(self) -> None:
-        """End the current stream, and those that wait for their turn."""
+        """End the current replication stream, and any newer ones that are waiting to replace it."""
         self._generation += 1
         if self._stream and not self._stream.expired():
             self._stream.reschedule(0)
 
     # Streams
     async def replicate(self, begin: pb.FollowBegin, requests: Requests, respond: Respond) -> None:
-        """Serve `Replicate`. Raises `ServiceError`."""
+        """Receive the primary's replication stream (a `Replicate` call), and apply its changes to the replica.
+
+        Raises `ServiceError`.
+        """
         self._check_epoch(begin)
         if begin.cluster != self.volume.state.cluster:
             record = await self._lease_of(begin)
@@ -164,7 +201,11 @@ class Mirror:
                 await answers.answer(step.last, self._apply(begin, step))
 
     async def follow_legacy(self, begin: pb.FollowBegin, requests: Requests, respond: Respond) -> None:
-        """Serve `Follow`: a full copy, then live changes, from a primary that relies on its Lease alone."""
+        """Serve `Follow`, the replication call that primaries of older releases use.
+
+        The mirror receives a full copy of the primary's data, and then its live changes. Such a primary relies only on
+        the Kubernetes Lease to know that it has not been replaced.
+        """
         if self._name in (await self._lease_of(begin)).members:
             raise FailedPreconditionError(f"{self._name} is still in the in-sync set: remove it before a full copy")
         async with self._session(begin):
@@ -199,7 +240,11 @@ class Mirror:
             raise UnavailableError(f"{self._name} is starting, stopping or standing for election", retry_after=1.0)
 
     async def _lease_of(self, begin: pb.FollowBegin) -> LeaseState:
-        """Return the Lease if it names this primary. Epochs of different clusters cannot be compared."""
+        """Return the Kubernetes Lease, after checking that it names the calling pod as the primary.
+
+        Raise an error if it does not. The term number (epoch) that the caller sends is not enough proof, because
+        replicas without a common history number their terms independently.
+        """
         try:
             record = await self._lease.peek()
         except LeaseError as error:
@@ -213,7 +258,7 @@ class Mirror:
         return not (self.volume.state.cluster or self.volume.replica.queues)
 
     def _is_related(self, begin: pb.FollowBegin) -> bool:
-        """Return whether the replica's data is the primary's, so that it may be changed in place."""
+        """Return whether this replica shares its history with the primary, so that it may be updated in place."""
         replica = self.volume.replica
         if cluster := self.volume.state.cluster:
             return cluster == begin.cluster
@@ -226,7 +271,10 @@ class Mirror:
 
     @asynccontextmanager
     async def _session(self, begin: pb.FollowBegin) -> AsyncIterator[None]:
-        """Make the current task the only stream, and turn storage errors into answers."""
+        """Run the `with` block as this mirror's only replication stream, after ending any earlier one.
+
+        Storage errors in the block are converted to errors for the primary.
+        """
         self._check_epoch(begin)
         self._end_stream()
         generation = self._generation
@@ -264,7 +312,7 @@ class Mirror:
         return ResourceExhaustedError(self.disk_problem, reason="REPLICA_DISK_FULL")
 
     async def _steps(self, replica: Replica, requests: Requests, respond: Respond) -> AsyncIterator[ReceivedStep]:
-        """Answer the handshake, and yield each step."""
+        """Answer the primary's handshake, and then yield each batch of changes (step) that it sends."""
         step = ReceivedStep()
         async for request in requests:
             self._heard_at = self._clock.monotonic()
@@ -283,7 +331,10 @@ class Mirror:
                     step.release()
 
     async def _keep_losses(self, begin: pb.FollowBegin, step: ReceivedStep) -> None:
-        """Keep the catalog of a primary that knows no record of losses from clearing that of this replica."""
+        """Copy this replica's list of lost messages into the metadata catalog that the primary has sent.
+
+        This is needed if the primary's release keeps no such list. Storing its catalog unchanged would erase the list.
+        """
         if step.last.catalog and not begin.records_losses and (losses := (await self.volume.read_catalog()).losses):
             step.last.catalog = catalog_file.with_losses(step.last.catalog, losses)
 
@@ -303,7 +354,7 @@ class Mirror:
             await volume.save(in_sync=last.checkpoint, incomplete=False, suspect=False)
 
     async def _build_copy(self, begin: pb.FollowBegin, requests: Requests, respond: Respond, *, retain: bool) -> None:
-        """Receive a full copy beside the present data, and swap it in once it is verified."""
+        """Receive a full copy of the primary's data beside this pod's own, and switch to it once verified."""
         volume = self.volume
         if volume.state.cluster == begin.cluster:
             await volume.save(epoch=begin.epoch)

@@ -15,10 +15,16 @@ from forebay.store.replication.mirror.role import Mirror
 
 
 class MirrorServicer(MirrorServiceServicer):
-    """Checks the caller, and passes calls to the pod's roles."""
+    """The gRPC handlers of `MirrorService`, through which a Store's pods replicate and hold elections.
+
+    They authorize the caller, and pass the call to this pod's `Mirror` or `Candidate`.
+    """
 
     def __init__(self, certified: str, mirror: Mirror, candidate: Candidate, relay_offer: Callable[[], bytes]) -> None:
-        """`certified` is the name in the certificate of every pod; empty without TLS."""
+        """Create the handlers.
+
+        `certified` is the name in the TLS certificate that all of the Store's pods have. It is empty without TLS.
+        """
         self._certified = certified
         self._mirror = mirror
         self._candidate = candidate
@@ -30,12 +36,15 @@ class MirrorServicer(MirrorServiceServicer):
         return str(pb.DESCRIPTOR.services_by_name["MirrorService"].full_name)
 
     async def Follow(self, requests: AsyncIterator[pb.FollowRequest], context: Context) -> None:
-        """See the proto."""
+        """Serve the legacy replication call, which primaries of older releases use instead of `Replicate`.
+
+        It carries a full copy of the primary's data, followed by live changes.
+        """
         self._admit(context)
         await self._mirror.follow_legacy(await _begin(requests), requests, context.write)
 
     async def Replicate(self, requests: AsyncIterator[pb.FollowRequest], context: Context) -> None:
-        """See the proto."""
+        """Receive the replication stream of a primary."""
         self._admit(context)
         begin = await _begin(requests)
         if not begin.cluster:
@@ -43,7 +52,10 @@ class MirrorServicer(MirrorServiceServicer):
         await self._mirror.replicate(begin, requests, context.write)
 
     async def GetReplica(self, request: pb.GetReplicaRequest, context: Context) -> pb.GetReplicaResponse:
-        """See the proto."""
+        """Return the status of this pod's replica.
+
+        If the request has a `fence_epoch`, first make the replica refuse primaries of earlier election terms.
+        """
         self._admit(context)
         if self._candidate.won and self._mirror.volume.disk.stalled:
             # If it stalled before it began to renew the Lease, its claim would prevent every election.
@@ -57,11 +69,14 @@ class MirrorServicer(MirrorServiceServicer):
         return pb.GetReplicaResponse(replica=replica)
 
     async def Promote(self, request: pb.PromoteRequest, context: Context) -> pb.PromoteResponse:
-        """See the proto. The Store's access rules authorize it."""
+        """Force this pod to become the primary, or report what that may lose. The Store's access rules authorize it."""
         return await finished(self._candidate.promote(accept_data_loss=request.accept_data_loss))
 
     def _admit(self, context: Context) -> None:
-        """Admit only the Store's own pods, whatever its access rules say."""
+        """Raise `PermissionDeniedError` unless the caller has the TLS certificate of this Store's own pods.
+
+        The Store's access rules cannot admit other callers. Without TLS, nothing is checked.
+        """
         names = context.auth_context().get("x509_subject_alternative_name", ())
         if self._certified and self._certified.encode() not in names:
             raise PermissionDeniedError("only the pods of the Store itself may replicate to it")

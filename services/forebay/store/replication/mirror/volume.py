@@ -1,4 +1,7 @@
-"""The volume of a pod: its replica, the replica's state, and a full copy that is built beside it."""
+"""Manages a pod's data volume, which holds its replica and the replica's state file.
+
+A new full copy of the primary's data is received beside the replica, and then replaces it.
+"""
 
 import asyncio
 import shutil
@@ -30,20 +33,27 @@ from forebay.store.storage import closed_on_error
 log = structlog.stdlib.get_logger(__name__)
 
 INCOMING = "incoming"
-"""Directory of a full copy until it is swapped in."""
+"""Directory that receives a full copy of the primary's data, until the copy replaces the replica."""
 DISCARDED = "discarded"
-"""Directory of the data that it has replaced, until that is deleted."""
+"""Directory that holds a replica's old data, to be deleted, after a new copy of the primary's data replaces it."""
 RETAINED = "retained"
-"""Directory of replaced data that belongs to another cluster. Only an administrator deletes it."""
+"""Directory that keeps a mirror's old data if that data came from a different replication cluster.
+
+The data moves here when a copy from the primary replaces it. Only an administrator deletes it.
+"""
 UNFINISHED = "copying"
-"""File by which a release without replica states marks a partial copy."""
+"""Name of the file with which older releases mark an unfinished copy of the primary's data.
+
+Newer releases record that in the file `replica.state` instead.
+"""
 BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
 
 
 class Volume:
     """A pod's data volume.
 
-    Methods raise `MessageStoreError` or `OSError`. Only `save` may be called while another one is running.
+    Methods raise `MessageStoreError` or `OSError`. While one method is running, no other method except `save` may be
+    called.
     """
 
     def __init__(self, directory: Path, service: Identity, clock: Clock, disk: DiskMonitor) -> None:
@@ -54,9 +64,12 @@ class Volume:
         self.state = pb.ReplicaState()
         self.is_open = False
         self.verified = False
-        """The replica has caught up with a primary since it was opened."""
+        """Whether the replica has caught up with a primary since it was opened."""
         self.damage_is_located = True
-        """The messages that its damage concerns are known, so that other replicas can be asked for them."""
+        """Whether it is known exactly which messages this replica has lost to disk damage, if any.
+
+        Only then can other replicas be asked for those messages.
+        """
         self.replica: Replica
         self._service = service
         self._clock = clock
@@ -65,13 +78,16 @@ class Volume:
         self._saving = asyncio.Lock()
 
     def configure(self, spec: StoreSpec) -> None:
-        """Apply a Store's settings. The location of the index applies from the next `open`."""
+        """Apply a Store's settings to the replica.
+
+        A change of `spec.index`, the location of the message index, takes effect at the next `open`.
+        """
         self._spec, self.index_location = spec, spec.index
         if self.is_open:
             self.replica.storage.configure(spec)
 
     async def open(self) -> None:
-        """Recover the replica, and record any sign that it has lost data."""
+        """Open and recover the replica's files, and note in its state file if it may have lost data."""
         stored = await in_thread(lambda: state_file.read(self.directory))
         self.state = state = stored or pb.ReplicaState(incomplete=(self.directory / UNFINISHED).exists())
         suspect = state.suspect or state.unsynced_boot not in ("", boot_id())
@@ -104,7 +120,10 @@ class Volume:
         await self.save(suspect=suspect, damaged=damaged, unsynced_boot="", log_file=0, log_synced_bytes=0)
 
     async def save(self, **changes: Any) -> None:
-        """Change fields of the state at once, and return when it is durable."""
+        """Change fields of the replica's state, such as its epoch, and return once they are on disk.
+
+        The fields in memory change at once.
+        """
         for name, value in changes.items():
             if name in ("position", "in_sync"):
                 getattr(self.state, name).CopyFrom(value)
@@ -115,7 +134,10 @@ class Volume:
             await finished(in_thread(lambda: state_file.write(self.directory, state)))
 
     async def close(self) -> None:
-        """Write everything and close it. An unfinished copy is deleted."""
+        """Write all pending changes to disk, and close the replica.
+
+        A partly received copy of the primary's data is deleted.
+        """
         await self.discard_incoming()
         if self.is_open:
             self.is_open = False
@@ -123,45 +145,58 @@ class Volume:
             await self.save(unsynced_boot="")
 
     async def reopen_if_needed(self) -> None:
-        """Recover from a failed step, or move a committed copy into place."""
+        """Close and reopen the replica if it is closed, has failed, or has a full copy to move into place.
+
+        Reopening recovers it from its files.
+        """
         if not self.is_open or self.replica.failed or self.state.swap_to:
             await self.close()
             await self.open()
 
     async def check_damage(self) -> None:
-        """On a mirror, mark the replica if damage has been found since it was opened, and raise `MessageStoreError`."""
+        """If new damage has been found in a mirror's data, store that fact and raise `MessageStoreError`.
+
+        The mirror then needs a new copy from the primary.
+        """
         if self.damage.pending and not self.state.damaged:
             await self.save(damaged=True)
             raise MessageStoreError("it is damaged, and needs a new copy")
 
     def retained(self) -> list[str]:
-        """Return the paths of the data that was set aside."""
+        """Return the paths of replaced data from another cluster, which is kept until an administrator deletes it."""
         return sorted(map(str, (self.directory / RETAINED).glob("*")))
 
     # As the source of a primary
     async def size(self) -> int:
-        """See `Source`."""
+        """Return the approximate bytes that a full copy of this replica needs."""
         storage = self.replica.storage
         indexes = await in_thread(lambda: _size_of(self.directory / DATA / QUEUES))
         return indexes + storage.indexes.total.memory + storage.persistent.stats.live_bytes
 
     @property
     def damage(self) -> DamageLog:
-        """See `Source`."""
+        """The log of the damage found in this replica."""
         return self.replica.storage.damage
 
     async def read_catalog(self, replica: Replica | None = None) -> Catalog:
-        """Return the catalog of this volume's replica, or of a copy."""
+        """Read the data catalog of `replica`, or by default that of this volume's own replica."""
         directory = replica.directory if replica else self.directory
         return await in_thread(lambda: catalog_file.read(directory, self._service))
 
     async def write_catalog(self, catalog: Catalog) -> None:
-        """Replace the catalog, before the queues are opened."""
+        """Replace the replica's catalog file, which holds metadata about its stored data.
+
+        Call it only before the queues are opened.
+        """
         await in_thread(lambda: catalog_file.write(self.directory, catalog_file.CatalogEncoder().encode(catalog)))
 
     # Full copies
     async def incoming(self, cluster: str) -> Replica:
-        """Return the copy that is being built for a cluster, or an empty one. Without a cluster it is always empty."""
+        """Return the replica into which this pod receives a full copy of the primary's data.
+
+        An unfinished copy for the same `cluster` is continued. Otherwise, or if `cluster` is empty, a new one is
+        started.
+        """
         if self._incoming is None or self._incoming.failed or not cluster or cluster != self._incoming_cluster:
             await self.discard_incoming()
             self._incoming = await Replica.open(self.directory / INCOMING, self._clock, self.index_location)
@@ -175,14 +210,17 @@ class Volume:
         return max(0, required - present - self.replica.storage.disk.free_bytes())
 
     async def discard_incoming(self) -> None:
-        """Delete the copy that is being built."""
+        """Delete the unfinished full copy of the primary's data that this pod was receiving, if any."""
         incoming, self._incoming = self._incoming, None
         if incoming:
             await incoming.close()
             await in_thread(lambda: shutil.rmtree(incoming.directory))
 
     async def verify_incoming(self) -> None:
-        """Read the finished copy back, with all checksums and references."""
+        """Read a fully received copy of the primary's data back from disk, to check that it is intact.
+
+        Raises `MessageStoreError` if it is damaged or differs from what was written.
+        """
         assert self._incoming  # noqa: S101 - a copy has just been finished
         directory, written = self._incoming.directory, self._incoming.inventory()
         await self._incoming.close()
@@ -196,7 +234,11 @@ class Volume:
             raise MessageStoreError("the new copy does not read back as it was written: check the disk")
 
     async def commit_incoming(self, state: pb.ReplicaState, *, retain: bool) -> None:
-        """Make the copy this pod's replica. `reopen_if_needed` moves it into place. `retain` keeps the old data."""
+        """Switch this pod to the full copy of the primary's data that it has just received.
+
+        `state` becomes the replica's state. The copy's files are moved into place later, by `reopen_if_needed`. With
+        `retain`, the old data is kept instead of being deleted.
+        """
         assert self._incoming  # noqa: S101 - a copy has just been finished
         old, self.replica, self._incoming = self.replica, self._incoming, None
         self.state = state
@@ -205,7 +247,11 @@ class Volume:
 
 
 async def leave_cluster(directory: Path) -> None:
-    """Prepare a former replica for use without mirrors: what it stores from now on is not part of its cluster."""
+    """Detach a data directory from its replicated Store, so that it can be used without mirrors.
+
+    The directory gets a new cluster ID, which is the ID that replicas with a common history share. Data that it stores
+    from now on is thus not mistaken for data of its former replica set.
+    """
 
     def leave() -> None:
         if state := state_file.read(directory):
@@ -216,7 +262,10 @@ async def leave_cluster(directory: Path) -> None:
 
 
 def boot_id() -> str:
-    """Return a value that changes when the machine restarts, and loses what was not synced."""
+    """Return an ID that changes whenever the machine reboots.
+
+    A changed ID shows that writes which were not synced to disk may have been lost.
+    """
     try:
         return BOOT_ID.read_text().strip()
     except OSError:
@@ -224,7 +273,10 @@ def boot_id() -> str:
 
 
 def _finish_swap(directory: Path, state: pb.ReplicaState) -> None:
-    """Move a committed copy into place and delete leftovers. It can be repeated after a crash at any point."""
+    """Move a received full copy of the primary's data into place, and delete leftover files.
+
+    It can be repeated after a crash at any point.
+    """
     disk = RealDisk(directory)
     if state.swap_to:
         if disk.exists(f"{INCOMING}/{DATA}"):
@@ -244,7 +296,7 @@ def _finish_swap(directory: Path, state: pb.ReplicaState) -> None:
 
 
 def _delete_summaries(directory: Path) -> None:
-    """Make the next recovery read every index in full."""
+    """Delete the summary files of all queue indexes, so that the next startup reads each index in full."""
     for path in list((directory / DATA / QUEUES).rglob(summary.NAME)):
         path.unlink()
 

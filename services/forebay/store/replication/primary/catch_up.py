@@ -1,7 +1,7 @@
 """Brings a mirror up to date by sending only the differences between its queues and the primary's.
 
-A message never changes, and its ID is unique. Two replicas that hold the same ID under a sequence number therefore
-agree on all lower numbers, and the point where their histories diverge can be found by binary search.
+Messages are immutable, and have unique IDs. If two replicas have the same message ID at some sequence number, they also
+agree on all lower sequence numbers. A binary search can therefore find the first number at which they differ.
 """
 
 from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
@@ -26,38 +26,53 @@ from forebay.store.replication.steps import Step
 BATCH_MESSAGES = 512
 BATCH_BYTES = 1 << 20
 WINDOW_FRACTION = 0.25
-"""The part of the in-sync set's window that copying may use. Commits have priority."""
+"""Fraction of the primary's send buffer for a mirror that may be filled with catch-up data.
+
+The rest is left for new commits, which have priority.
+"""
 END = 1 << 64
 
 Ask = Callable[[pb.FollowRequest], Awaitable[pb.FollowResponse]]
-"""Sends a request of the handshake and returns the answer."""
+"""Function that sends a request of the handshake to a mirror, and returns the answer."""
 
 
 @dataclass
 class _Level:
-    """A mirror's messages in one priority level of a queue, and the state of the search for divergence."""
+    """What a mirror holds in one priority level of a queue, while it is compared with the primary.
+
+    It includes the state of the search for the first sequence number at which their messages differ.
+    """
 
     held: Ranges = field(default_factory=list)
     marks_digest: bytes = marks_digest({})
     common: Ranges = field(default_factory=list)
-    """Numbers that both held when the comparison began."""
+    """The sequence numbers that both the primary and the mirror held when their comparison began."""
     unchecked: Ranges = field(default_factory=list)
-    """Common numbers that are not yet known to refer to the same messages."""
+    """Sequence numbers that both replicas have, but that are not yet known to refer to the same messages."""
     same_below: int = 0
     diverged_at: int = END
     copies: Ranges = field(default_factory=list)
-    """The messages that the primary has set aside, which the mirror must keep."""
+    """The sequence numbers of the messages that the primary cannot read, but that this mirror still has.
+
+    The mirror must keep them, so that they can be repaired from its copies.
+    """
     probed: bool = False
 
     def next_probe(self) -> int:
-        """Return the last number first, which usually ends the search, and the middle one after that."""
+        """Return the next sequence number at which to compare the primary's and the mirror's message IDs.
+
+        The highest unchecked number comes first, because it usually ends the search. After that, the search bisects.
+        """
         if not self.probed:
             return self.unchecked[-1][-1]
         middle = (self.unchecked[0][0] + self.unchecked[-1][-1]) // 2
-        return next(max(each.start, middle) for each in self.unchecked if each.stop > middle)
+        return next(max(seqs.start, middle) for seqs in self.unchecked if seqs.stop > middle)
 
     def learn(self, seq: int, ours: bytes, theirs: bytes) -> None:
-        """Narrow the search by the IDs under a number. An ID is empty if the message is gone or unreadable."""
+        """Narrow the search for divergence by comparing both replicas' message IDs at `seq`.
+
+        An ID is empty if the message is gone or unreadable.
+        """
         settled = range(seq, seq + 1)
         if ours and theirs:
             self.probed = True
@@ -68,7 +83,11 @@ class _Level:
 
 
 class CatchUp:
-    """One attempt: `compare`, then `begin` once the link receives the live changes, then `copy`."""
+    """One attempt to bring a mirror's data up to date with the primary's.
+
+    First call `compare` to find the differences. Call `begin` once the mirror's stream has been added to those that
+    receive new changes. Then call `copy` to send the missing messages.
+    """
 
     def __init__(self, followers: Followers, inventory: pb.FollowResponse) -> None:
         self.full_copy = inventory.full_copy
@@ -92,26 +111,30 @@ class CatchUp:
             level.common = level.unchecked = intersect(level.held, self._held(*key))
         while probes := {key: level.next_probe() for key, level in self._levels.items() if level.unchecked}:
             wanted = [(self._index(*key), seq) for key, seq in probes.items()]
-            ours = await in_thread(lambda: [message_id(*each) for each in wanted])  # noqa: B023 - awaited at once
+            ours = await in_thread(lambda: [message_id(*pair) for pair in wanted])  # noqa: B023 - awaited at once
             asked = [pb.MirrorProbe(uid=uid, level=number, seq=seq) for (uid, number), seq in probes.items()]
             theirs = (await ask(pb.FollowRequest(probes=asked))).ids
             for (key, seq), our_id, their_id in zip(probes.items(), ours, theirs, strict=True):
                 level = self._levels[key]
                 level.learn(seq, our_id, their_id)
                 level.unchecked = intersect(level.unchecked, self._held(*key))
-        for each in self._waiting:
-            if found := self._levels.get((each.uid, each.level)):
-                await _find_copies(found, each, ask)
+        for aside in self._waiting:
+            if found := self._levels.get((aside.uid, aside.level)):
+                await _find_copies(found, aside, ask)
 
     @property
     def has_copies(self) -> bool:
-        """Whether the mirror holds messages that the primary has set aside, of queues that still exist."""
+        """Whether the mirror has a copy of any message that the primary cannot read and needs for a repair.
+
+        Messages of deleted queues are ignored.
+        """
         return any(level.copies and self._index(*key) is not None for key, level in self._levels.items())
 
     def begin(self, link: Link) -> None:
-        """Send what must precede the live changes: the removals, the list of queues, and their marks.
+        """Send the mirror what it needs before it can apply new changes from the primary.
 
-        It does not await, so it sees the queues at the instant from which the link gets their changes.
+        That is the queues and messages to remove, the list of queues, and the queues' named counters. This method never
+        awaits, so it sees the queues exactly as they are when the mirror starts to receive new changes.
         """
         followers = self._followers
         if followers.restarts != self._restarts:
@@ -134,7 +157,7 @@ class CatchUp:
                     setup.append(changes.all_marks(uid, number, marks))
                 setup += delivery_counts(uid, number, index, keep)
                 removals += (
-                    [changes.acknowledged(uid, Span(number, each.start, len(each))) for each in chunk]
+                    [changes.acknowledged(uid, Span(number, seqs.start, len(seqs))) for seqs in chunk]
                     for chunk in chunks(subtract(level.held, keep), BATCH_MESSAGES * 8)
                 )
         repair = bool(removals) or any(self._missing.values())
@@ -177,9 +200,9 @@ class CatchUp:
             link.unreadable.setdefault((uid, number), []).extend(unreadable)
         # The mirror has ignored the acknowledgements and deliveries that overtook these messages.
         held = [
-            run.part(each.start - run.first, each.stop - run.first)
+            run.part(seqs.start - run.first, seqs.stop - run.first)
             for run in loaded
-            for each in index.holding(run.seqs)
+            for seqs in index.holding(run.seqs)
         ]
         copied = [change for run in held for change in changes.copied(uid, run)]
         copied += delivery_counts(uid, number, index, [run.seqs for run in held])
@@ -197,9 +220,12 @@ class CatchUp:
 
 
 async def _find_copies(level: _Level, waiting: SetAside, ask: Ask) -> None:
-    """Determine which of the messages that are set aside the mirror holds, rather than others of the same numbers."""
+    """Find which of the messages that the primary cannot read are on the mirror, and add them to `level`.
+
+    A message on the mirror that has the right sequence number but another ID does not count.
+    """
     held = intersect(intersect(waiting.ranges, level.held), [range(level.diverged_at)])
-    if known := [seq for seq in sorted(waiting.ids) if any(seq in each for each in held)]:
+    if known := [seq for seq in sorted(waiting.ids) if any(seq in seqs for seqs in held)]:
         probes = [pb.MirrorProbe(uid=waiting.uid, level=waiting.level, seq=seq) for seq in known]
         theirs = zip(known, (await ask(pb.FollowRequest(probes=probes))).ids, strict=True)
         others = [range(seq, seq + 1) for seq, id in theirs if id.hex() != waiting.ids[seq]]
@@ -214,21 +240,30 @@ def find_index(queues: Mapping[str, Sequence[LoggedIndex]], uid: str, level: int
 
 
 def message_id(index: QueueIndex | None, seq: int) -> bytes:
-    """Return the ID of the message with a sequence number, or nothing if there is none. Blocks."""
+    """Read the ID of the message with sequence number `seq` from a queue index.
+
+    Return empty bytes if there is no such message. This blocks.
+    """
     read = [] if index is None else index.read_batches(range(seq, seq + 1))
     return read[0].ids[0] if read else b""
 
 
 def _unsent(pending: Sequence[pb.QueueChange]) -> dict[tuple[str, int], int]:
-    """Return the first number in each level that the next commit will send."""
-    return {(each.uid, each.level): each.published.first for each in reversed(pending) if each.HasField("published")}
+    """Return the first sequence number among the published messages that mirrors have not been sent yet.
+
+    The result has one number for each queue UID and priority level.
+    """
+    return {(c.uid, c.level): c.published.first for c in reversed(pending) if c.HasField("published")}
 
 
 def delivery_counts(uid: str, number: int, index: QueueIndex, ranges: Ranges) -> Iterator[pb.QueueChange]:
-    """Yield the changes that copy the delivery counts of these messages."""
+    """Yield the replication changes that copy these messages' delivery counts to a mirror.
+
+    `uid` identifies the queue, and `number` is its priority level.
+    """
     for seqs in ranges:
-        for each, times in index.delivery_counts(seqs):
-            yield changes.delivery_count(uid, Span(number, each.start, len(each)), times)
+        for part, times in index.delivery_counts(seqs):
+            yield changes.delivery_count(uid, Span(number, part.start, len(part)), times)
 
 
 def batches(runs: Sequence[Run]) -> Iterator[list[Run]]:

@@ -16,7 +16,10 @@ from forebay.store.backing.run import Run, Span
 
 
 class LevelRecorder:
-    """The `IndexFollower` of one priority level. It appends each change to `pending`."""
+    """Records the changes to one priority level of a queue, for replication to the mirrors.
+
+    It implements `IndexFollower`, and appends each change to `pending`.
+    """
 
     __slots__ = ("_level", "_pending", "_uid")
 
@@ -26,7 +29,11 @@ class LevelRecorder:
         self._pending = pending
 
     def changed(self, change: Change, freed: Freed | None) -> None:
-        """See `IndexFollower`. The remaining kind of change only skips the numbers of transient messages."""
+        """Convert one change of the queue index to a `QueueChange`, and add it to those pending for the mirrors.
+
+        The index also reports when it skips the sequence numbers of transient messages. Those reports are ignored. See
+        `IndexFollower`.
+        """
         kind, number, length, value = change
         if kind == PUBLISH:
             self._pending.append(_published(self._uid, self._level, value))
@@ -38,17 +45,23 @@ class LevelRecorder:
             self._pending.append(marked(self._uid, value, number))
 
     def moved(self, seqs: range, freed: Freed | None) -> None:
-        """See `IndexFollower`."""
+        """Record, for the mirrors, that the messages `seqs` were removed because they moved to another queue.
+
+        A mirror must store this removal atomically with the changes that were recorded before it.
+        """
         self._pending.append(moved(self._uid, Span(self._level, seqs.start, len(seqs)), freed))
 
 
 def opened(uid: str, indexes: Sequence[QueueIndex]) -> pb.QueueChange:
-    """Declare a queue, given the index of each priority level."""
+    """Return the change that declares a queue to the mirrors, given the index of each priority level."""
     return pb.QueueChange(uid=uid, opened=pb.MirrorOpened(next=[index.next_seq for index in indexes]))
 
 
 def copied(uid: str, run: Run) -> Iterator[pb.QueueChange]:
-    """Yield the change that publishes a run, unless it is transient. Its contents must be loaded."""
+    """Yield the replication change that adds a batch of messages to a mirror's queue.
+
+    Nothing is yielded for transient messages. The contents of the messages must already be loaded.
+    """
     if run.persistent and run.contents is not None:
         yield _published(uid, run.level, run_to_batch(run))
 
@@ -65,7 +78,10 @@ def _published(uid: str, level: int, batch: EntryBatch) -> pb.QueueChange:
 
 
 def contents(runs: Iterable[Run]) -> Iterator[Put]:
-    """Yield those contents of copied messages that belong in the message store."""
+    """Yield a message store write for each persistent body in these batches that is not in the index.
+
+    A mirror needs them along with the copied messages.
+    """
     for run in runs:
         if run.persistent and run.stored and run.contents is not None:
             for id, data in compress(zip(run.ids, run.contents, strict=True), run.stored):
@@ -73,12 +89,15 @@ def contents(runs: Iterable[Run]) -> Iterator[Put]:
 
 
 def acknowledged(uid: str, span: Span, freed: Freed | None = None) -> pb.QueueChange:
-    """Remove messages. Without `freed`, the mirror finds their bodies in its own index."""
+    """Build the replication change that makes a mirror remove acknowledged messages from a queue.
+
+    `freed` identifies the message bodies to release. Without it, the mirror looks them up in its own queue index.
+    """
     return pb.QueueChange(uid=uid, level=span.level, acknowledged=_removal(span, freed))
 
 
 def moved(uid: str, span: Span, freed: Freed | None) -> pb.QueueChange:
-    """Like `acknowledged`, for the source of a move."""
+    """Return the change that removes messages from the source queue of an atomic transfer between queues."""
     return pb.QueueChange(uid=uid, level=span.level, moved=_removal(span, freed))
 
 
@@ -88,22 +107,25 @@ def _removal(span: Span, freed: Freed | None) -> pb.MirrorAcknowledged:
 
 
 def delivery_count(uid: str, span: Span, times: int) -> pb.QueueChange:
-    """Set the delivery count of messages."""
+    """Return the change that sets the delivery count of these messages on a mirror."""
     change = pb.MirrorDelivered(first=span.first, count=span.count, deliveries=times)
     return pb.QueueChange(uid=uid, level=span.level, delivered=change)
 
 
 def marked(uid: str, name: bytes, value: int) -> pb.QueueChange:
-    """Set a mark on every level of a queue."""
+    """Build the replication change that sets a named counter (mark) of a queue on a mirror.
+
+    It applies to every priority level of the queue.
+    """
     return pb.QueueChange(uid=uid, marked=pb.MirrorMark(name=name, value=value))
 
 
 def all_marks(uid: str, level: int, marks: Mapping[bytes, int]) -> pb.QueueChange:
-    """Replace the marks of a priority level."""
+    """Return the change that replaces all named counters (marks) of a priority level."""
     listed = [pb.MirrorMark(name=name, value=value) for name, value in marks.items()]
     return pb.QueueChange(uid=uid, level=level, marks=pb.MirrorMarks(marks=listed))
 
 
 def removed(uid: str) -> pb.QueueChange:
-    """Delete a queue."""
+    """Return the change that deletes a queue on a mirror."""
     return pb.QueueChange(uid=uid, removed=pb.MirrorRemoved())

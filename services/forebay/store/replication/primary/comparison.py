@@ -1,11 +1,15 @@
 """Compares the in-sync mirrors with the primary in the background, and repairs those that differ.
 
-The primary describes a part of its replica at an instant when it has sent all of its changes, and requests the same
-part as the next step. A mirror applies the steps in order, so both describe the same commit.
+The data is compared in small parts. The primary summarizes one part at an instant when it has sent all of its changes.
+It then asks the mirrors for the same summary, on the replication stream. Mirrors process that stream in order, so all
+summaries describe the same commit.
 
-A part has the sequence numbers of the persistent messages, and a digest of the marks. The last step also compares the
-list of queues and the catalog. Delivery counts are omitted, because they may be higher on a mirror, and so are messages
-that a move is removing or that await repair. A primary with pending damage discards the result.
+A summary has the sequence numbers of the persistent messages, and a hash of the queues' named counters. The last part
+also covers the list of queues and the metadata catalog.
+
+Delivery counts are not compared, because they may be higher on a mirror. Messages that are being moved to another
+queue, or that the primary cannot read, are ignored too. The result is discarded if the primary has found damage in its
+own data and not yet dealt with it.
 """
 
 import asyncio
@@ -28,22 +32,32 @@ from forebay.store.replication.steps import Step
 log = structlog.stdlib.get_logger(__name__)
 
 INTERVAL_SECONDS = 10.0
-"""The pause between two comparisons."""
+"""Seconds between two comparisons of the mirrors with the primary."""
 COST_PER_INTERVAL = 20_000
-"""The pauses between the parts of a comparison add up to one more interval for this cost: 1,000 ordinary queues."""
+"""Sets the pace at which the primary compares its data with the mirrors'.
+
+The comparison pauses for a total of `INTERVAL_SECONDS` for each this many units of work. That is the work for about
+1,000 ordinary queues.
+"""
 RECONNECT_SECONDS = 60.0
-"""Time that a mirror has for beginning its repair, before the next one is repaired."""
+"""Seconds to wait for a mirror to reconnect after it was disconnected to repair its data.
+
+If it has not reconnected by then, the next mirror is repaired.
+"""
 DIFFERS = "a mirror differs from the primary, and is being repaired"
 
 
 class ReplicaComparison:
-    """The comparisons of one primary. `flush` starts a commit, and waits for it."""
+    """Periodically checks that the mirrors have the same data as the primary.
+
+    The callback `flush` must start a commit, and wait for it to finish.
+    """
 
     def __init__(
         self, followers: Followers, damage: DamageLog, clock: Clock, flush: Callable[[], Awaitable[None]]
     ) -> None:
         self.results: dict[str, MirrorComparison] = {}
-        """The last complete comparison of each mirror."""
+        """The result of each mirror's last complete comparison with the primary, by mirror name."""
         self._followers = followers
         self._in_sync = followers.in_sync
         self._damage = damage
@@ -58,7 +72,10 @@ class ReplicaComparison:
             await self.compare()
 
     async def compare(self) -> None:
-        """Compare the mirrors that stay in sync meanwhile, and repair them if necessary."""
+        """Compare each in-sync mirror's data with the primary's, and repair the mirrors that differ.
+
+        A mirror that falls out of sync during the comparison is skipped.
+        """
         async with self._comparing:
             began = self._clock.wall()
             for link, difference in (await self._find_differences()).items():
@@ -83,7 +100,10 @@ class ReplicaComparison:
         return differences
 
     async def _exchange(self, scan: PrimaryScan, links: Collection[Link]) -> ExpectedPart:
-        """Return the next part of the primary, once the mirrors have answered for it."""
+        """Summarize the next part of the primary's queues, and ask the mirrors for their summaries of it.
+
+        Return the primary's summary once every mirror has answered or failed.
+        """
         sent: asyncio.Queue[tuple[ExpectedPart, int]] = asyncio.Queue()
 
         def send() -> None:
@@ -109,7 +129,10 @@ class ReplicaComparison:
             await self._repair(link)
 
     async def _repair(self, link: Link) -> None:
-        """Make a mirror catch up again. It cannot be elected meanwhile, so the other mirrors wait for their turn."""
+        """Repair a mirror whose data differs, by disconnecting it so that it catches up again.
+
+        Then wait for that to finish. A mirror cannot be elected while it catches up, so only one is repaired at a time.
+        """
         in_sync, name = self._in_sync, link.name
         link.fail("it differs from the primary")
         with suppress(TimeoutError):

@@ -28,36 +28,36 @@ log = structlog.stdlib.get_logger(__name__)
 
 RETRY = BackoffSettings(first=0.1, max_delay=2.0)
 HANDSHAKE_SECONDS = 30.0
-"""Timeout of each answer in the handshake."""
+"""Seconds that the primary waits for each of a mirror's answers in the replication handshake."""
 STEP_SYNCS = 4
-"""Syncs that a mirror may need for one step."""
+"""Number of disk syncs that a mirror may need to store one batch of changes."""
 STALE_EPOCH = "STALE_EPOCH"
 """The reason with which a mirror refuses a primary that has been replaced."""
 
 Connect = Callable[[str], AbstractAsyncContextManager[MirrorServiceStub]]
-"""Opens a new connection to the pod of a name, which may have another address by now.
+"""Function that opens a new connection to the named pod, which may have another address by now.
 
 The stub's `Replicate` takes serialized requests.
 """
 
 
 class Source(Protocol):
-    """The primary's own replica."""
+    """What replication to the mirrors needs to know about the primary's own data: its damage and size."""
 
     disk: DiskMonitor
 
     @property
     def damage(self) -> DamageLog:
-        """The damage that it has found."""
+        """The log of the damage found in the primary's replica."""
         ...
 
     async def size(self) -> int:
-        """Return the disk space that a copy needs, in bytes."""
+        """Return the bytes of disk space that a mirror needs for a full copy of the primary's data."""
         ...
 
 
 class Connector:
-    """Runs for as long as this pod is the primary."""
+    """Keeps a replication stream open to each mirror, for as long as this pod is the primary."""
 
     def __init__(self, followers: Followers, source: Source, connect: Connect, clock: Clock) -> None:
         self.problems: dict[str, str] = {}
@@ -73,7 +73,7 @@ class Connector:
         self._reconfigured = asyncio.Event()
 
     def configure(self, mirrors: Collection[str], *, relaxed: bool) -> None:
-        """Set the pods to replicate to, and whether they may answer without syncing."""
+        """Set the mirror pods to replicate to. With `relaxed`, they may acknowledge changes without an fsync."""
         if relaxed != self._relaxed:
             for link in self._in_sync.links.values():
                 link.fail("the fsync mode has changed")
@@ -82,11 +82,17 @@ class Connector:
 
     @property
     def older_mirrors(self) -> list[str]:
-        """The mirrors that, by their last handshake, would ignore the queues' ordering keys and windows."""
+        """The mirrors whose release is too old for ordering keys and deduplication windows.
+
+        This is known from each mirror's last handshake.
+        """
         return sorted(name for name in self.mirrors if self._is_older.get(name))
 
     async def run(self) -> None:
-        """Replicate to all configured mirrors. Raises `DeposedError`, in a group."""
+        """Keep replicating to all configured mirrors.
+
+        Raises `DeposedError`, inside an exception group, if this pod is no longer the primary.
+        """
         tasks: dict[str, asyncio.Task[None]] = {}
         async with asyncio.TaskGroup() as group:
             while True:
@@ -127,7 +133,10 @@ class Connector:
         self.problems[name] = problem
 
     async def _replicate(self, name: str) -> None:
-        """Make one connection, and use it until it fails. Raises `LinkError`, `AioRpcError` or `OSError`."""
+        """Connect to the mirror `name` once, and replicate to it until that connection fails.
+
+        Raises `LinkError`, `AioRpcError` or `OSError`.
+        """
         async with self._connect(name) as stub:
             call = cast("ReplicateCall", stub.Replicate())
             try:
@@ -185,7 +194,11 @@ class Connector:
             await asyncio.wait([running])
 
     async def _until_damage_recorded(self, link: Link) -> None:
-        """Keep a copy that may lack messages from replacing this replica before the catalog says which."""
+        """Wait until the primary has recorded which messages it has lost to disk damage, if any.
+
+        A mirror must not catch up before that. Its copy could lack those messages, and could later replace the
+        primary's data.
+        """
         await self._in_sync.until(lambda: bool(link.failure) or not self._source.damage.pending)
         if link.failure:
             raise LinkError(link.failure)

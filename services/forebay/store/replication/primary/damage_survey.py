@@ -1,4 +1,4 @@
-"""Finds out which messages the damage of a primary's replica concerns."""
+"""Determines which messages are affected by disk damage on the primary."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
@@ -14,12 +14,16 @@ from forebay.store.replication.salvage import readable
 
 
 class DamageSurvey:
-    """Create it before the queues open: from then on, a gap in an index may be a message that was consumed."""
+    """Determines which messages are affected by disk damage on the primary.
+
+    Create it before the queues are opened. Until then, a message that is missing from a damaged index file may have
+    been lost. Afterwards, it may simply have been consumed.
+    """
 
     def __init__(self, replica: Replica) -> None:
         self._replica = replica
         self._gaps = {key: subtract(flawed, held) for key, flawed, held in self._flawed()}
-        """The numbers that recovery may have dropped without knowing them."""
+        """The sequence numbers that recovery may have dropped as damaged, by queue and priority level."""
 
     def _flawed(self) -> Iterator[tuple[Level, Ranges, Ranges]]:
         for uid, indexes in self._replica.queues.items():
@@ -28,13 +32,20 @@ class DamageSurvey:
                     yield (uid, level), flawed, held_by(index)
 
     async def read_flawed_files(self) -> None:
-        """Make the indexes report their damaged entries by number, which they cannot do after a restart."""
+        """Read the damaged segment files of the queue indexes, to learn which messages are unreadable.
+
+        This must happen now, because the indexes can no longer report those sequence numbers after a restart.
+        """
         for key, flawed, _ in list(self._flawed()):
             async for _ in readable(self._replica, *key, flawed):
                 pass
 
     def set_aside(self, findings: Findings, subject: Subject) -> list[SetAside]:
-        """Return the messages of the findings. A damaged body has none: each queue that reads it reports its own."""
+        """Return the messages that are unreadable according to `findings`, so that they can be repaired.
+
+        Damage in the message store is not counted directly. Each queue that fails to read a body reports the affected
+        message itself.
+        """
         found = []
         gaps, self._gaps = self._gaps, {}
         for directory, finding in findings.by_owner.items():
@@ -49,11 +60,14 @@ class DamageSurvey:
 
 
 async def unrepaired(replica: Replica, waiting: Sequence[SetAside]) -> tuple[SetAside, ...]:
-    """Return the messages that a replica cannot read either."""
+    """Return the messages in `waiting` that `replica` cannot read either.
+
+    `waiting` lists the messages that a primary could not read.
+    """
     left = []
-    for each in waiting:
-        read = [run.seqs async for runs in readable(replica, each.uid, each.level, each.ranges) for run in runs]
-        if rest := subtract(each.ranges, read):
-            ids = {seq: id for seq, id in each.ids.items() if any(seq in seqs for seqs in rest)}
-            left.append(replace(each, spans=spans(rest), ids=ids))
+    for aside in waiting:
+        read = [run.seqs async for runs in readable(replica, aside.uid, aside.level, aside.ranges) for run in runs]
+        if rest := subtract(aside.ranges, read):
+            ids = {seq: id for seq, id in aside.ids.items() if any(seq in seqs for seqs in rest)}
+            left.append(replace(aside, spans=spans(rest), ids=ids))
     return tuple(left)

@@ -1,4 +1,4 @@
-"""Finds the mirrors that keep commits waiting. No I/O."""
+"""Measures how long the primary's commits wait for each mirror, to detect slow mirrors. No I/O."""
 
 from collections import deque
 from collections.abc import Mapping
@@ -6,11 +6,14 @@ from collections.abc import Mapping
 from forebay.runtime.clock import Clock
 
 TOLERATED_SECONDS = 0.2
-"""Time that a commit may wait for a mirror after the primary has stored it, besides the time for its bytes."""
+"""Seconds that a commit may wait for a mirror before it counts as late.
+
+They are counted from when the primary has stored the commit. A large commit gets extra time, in proportion to its size.
+"""
 TOLERATED_BYTES_PER_SECOND = 16 << 20
 WINDOW_SECONDS = 30.0
 LATE_COMMITS = 3
-"""A mirror is slow if it was late for this many commits within the window."""
+"""Number of late commits within `WINDOW_SECONDS` at which a mirror counts as slow."""
 
 
 class Delays:
@@ -18,7 +21,7 @@ class Delays:
 
     def __init__(self, clock: Clock) -> None:
         self.seconds: dict[str, float] = {}
-        """The total for each mirror."""
+        """The total seconds that commits have waited, by mirror name."""
         self._clock = clock
         self._late: dict[str, deque[float]] = {}
 

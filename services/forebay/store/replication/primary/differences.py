@@ -1,4 +1,4 @@
-"""Divides what the primary holds into small parts, and finds how a mirror differs in each. No I/O."""
+"""Finds the differences between a mirror's queues and the primary's, one small part at a time. No I/O."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -13,40 +13,59 @@ from forebay.store.replication.primary.catch_up import find_index
 from forebay.store.replication.primary.repairs import Level, Repairs
 
 WINDOW_RANGES = 512
-"""A window ends with the segment in which it reaches this number of ranges."""
+"""Limits the size of one slice of a queue when replicas are compared.
+
+A slice ends once it has this many ranges of consecutive sequence numbers. It can have more, because it extends to the
+end of an index segment.
+"""
 WINDOW_COST = 20
-"""The CPU time of an empty window, in multiples of that of a range or two marks."""
+"""The estimated fixed CPU cost of comparing one slice of a queue between replicas.
+
+In the same unit, each range of consecutive messages in the slice costs 1, and each named counter costs a half.
+"""
 PART_COST = 2000
-"""A part ends when it reaches this cost, so that it delays a commit by only a few milliseconds."""
+"""Limits how much data is compared between replicas at once, in the units of `WINDOW_COST`.
+
+The work can delay a commit, and this limit keeps that delay to milliseconds.
+"""
 
 
 class ExpectedWindow(NamedTuple):
-    """What the primary held in a part of a priority level, at one instant."""
+    """The primary's messages in one sequence range of a priority level, to compare with a mirror's."""
 
     window: pb.LevelWindow
     held: Ranges
     marks_digest: bytes
     undecided: Ranges
-    """Messages that either replica may hold: a move is removing them, or the primary cannot read them."""
+    """The sequence numbers to ignore in the comparison, because a mirror may or may not have them.
+
+    These messages are either being moved to another queue, or unreadable on the primary.
+    """
     cost: int
 
 
 @dataclass
 class ExpectedPart:
-    """What one step compares."""
+    """A snapshot of some of the primary's queues, which the mirrors must match in a replica comparison."""
 
     windows: list[ExpectedWindow] = field(default_factory=list)
     outline: pb.ReplicaOutline | None = None
-    """Set in the last part."""
+    """Hashes of the primary's list of queues and of its metadata catalog, which the mirrors must match.
+
+    It is None except in the last part of a comparison.
+    """
     cost: int = 0
 
     def request(self) -> pb.InventoryRequest:
-        """Return the request for the same part of a mirror."""
-        return pb.InventoryRequest(windows=[each.window for each in self.windows], outline=self.outline is not None)
+        """Return the request that asks a mirror to describe the same ranges of its queues."""
+        return pb.InventoryRequest(windows=[part.window for part in self.windows], outline=self.outline is not None)
 
 
 class PrimaryScan:
-    """One pass over the primary's queues, which may change between two parts."""
+    """Walks once through the primary's queues, in small parts, to compare them with the mirrors'.
+
+    The queues stay in use, so they may change between one part and the next.
+    """
 
     def __init__(self, queues: Mapping[str, Sequence[LoggedIndex]], repairs: Repairs) -> None:
         self._queues = queues
@@ -54,7 +73,7 @@ class PrimaryScan:
         self._windows = self._all_windows()
 
     def next_part(self, catalog: bytes) -> ExpectedPart:
-        """Describe the next part as it is now."""
+        """Return a snapshot of the next slice of the primary's queues, for comparison with the mirrors."""
         part = ExpectedPart()
         for window in self._windows:
             part.windows.append(window)
@@ -70,7 +89,11 @@ class PrimaryScan:
                 yield from self._windows_of(uid, level, index.next_seq)
 
     def _windows_of(self, uid: str, level: int, end: int) -> Iterator[ExpectedWindow]:
-        """Cover the numbers up to `end` at least. Without that bound, a growing queue could prolong the pass."""
+        """Split one priority level of a queue into slices, to compare each with the mirrors.
+
+        It stops once the slices cover the sequence number `end`. Otherwise, a queue that keeps growing could prolong
+        the comparison.
+        """
         start = 0
         while start <= end and (index := find_index(self._queues, uid, level)) is not None:
             held = index.persistent_ranges(inventory.ALL[start:], WINDOW_RANGES)
@@ -84,19 +107,28 @@ class PrimaryScan:
 
 
 class Difference:
-    """How a mirror differs from the primary. Its text is empty if they are equal, and names no tenant's data."""
+    """The differences between a mirror's data and the primary's.
+
+    `str()` describes them without revealing any tenant's data, and returns "" if there are none.
+    """
 
     def __init__(self, unreadable: Mapping[Level, Ranges]) -> None:
-        """`unreadable` are the messages that the primary could not copy to this mirror."""
+        """Start with no differences.
+
+        `unreadable` are the messages that the primary could not copy to this mirror.
+        """
         self._unreadable = unreadable
         self.queues: dict[str, None] = {}
-        """The IDs of the queues whose messages or marks differ."""
+        """The IDs of the queues that differ between the primary and the mirror.
+
+        A queue can differ in its messages or in its named counters (marks).
+        """
         self._extra = 0
         self._missing = 0
         self._others: dict[str, None] = {}
 
     def add(self, ours: ExpectedPart, theirs: pb.InventoryResponse) -> None:
-        """Include the mirror's answer for a part."""
+        """Compare the mirror's description of a slice of the queues with the primary's, and add the differences."""
         for expected, found in zip(ours.windows, theirs.windows, strict=True):
             self._add_window(expected, found)
         if ours.outline is None:

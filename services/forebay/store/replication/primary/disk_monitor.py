@@ -16,20 +16,30 @@ from forebay.util.os_features import sync_data, write_vector
 PROBE_SECONDS = 1.0
 SAMPLES = 3
 SLOW_SECONDS = 0.25
-"""A disk is slow if each recent sync took this long."""
+"""Seconds that each recent sync must take for the disk to count as slow."""
 FAILING_SECONDS = 2.0
-"""A disk is failing if each recent sync took this long, or if it is stalled."""
+"""Seconds that each recent sync must take for the disk to count as failing. A stalled disk is failing too."""
 STALL_SECONDS = 5.0
-"""A disk is stalled if a sync has not returned for this long."""
+"""Seconds after which a sync that has not returned makes the disk count as stalled."""
 FASTER = 4
-"""Factor by which another disk must be faster to be preferred. It prevents flapping between equally slow disks."""
+"""How many times faster a replica's disk must sync for that replica to be preferred as the primary.
+
+This keeps the primary role from moving back and forth between equally slow disks.
+"""
 SECONDS_PER_INDEX = 0.001
 MAX_EXCUSED_SECONDS = 15.0
-"""A sync may have to wait for the files of a trim: this long for each index, and in all."""
+"""Maximum seconds subtracted from a disk sync's duration while the write-ahead log is being trimmed.
+
+Trimming saves queue indexes, which slows down syncs even on a healthy disk. `SECONDS_PER_INDEX` is subtracted for each
+index that is being saved, up to this limit.
+"""
 
 
 class Probe:
-    """Syncs a file without a name, which no backup sees and no crash leaves behind."""
+    """Measures how long a disk takes to sync, by writing to a temporary file.
+
+    The file has no name, so no backup sees it and no crash leaves it behind.
+    """
 
     def __init__(self, directory: Path) -> None:
         self._directory = directory
@@ -55,15 +65,26 @@ class Probe:
 
 
 class DiskMonitor:
-    """The recent sync times of a volume, less what the Store's own trims explain. `run` has to be running."""
+    """Measures how long fsync takes on a volume, to detect a slow or stalled disk.
+
+    Delays caused by the Store's own cleanup of its write-ahead log are subtracted. Measurements are taken only while
+    `run` is running.
+    """
 
     def __init__(self, directory: Path, saving_indexes: Callable[[], int] = int) -> None:
-        """`saving_indexes` returns the number of indexes that a trim is writing."""
+        """Monitor the volume of `directory`.
+
+        `saving_indexes` returns the number of indexes that a trim of the write-ahead log is writing.
+        """
         self._directory = directory
         self._saving_indexes = saving_indexes
         self._samples = deque([0.0] * SAMPLES, SAMPLES)
         self._waited = 0.0
-        """Age of the sync in progress. It is counted in ticks, so that a pause of the process is not included."""
+        """Seconds that the running test sync has taken so far, minus any delay expected from log trimming.
+
+        It adds up timer intervals instead of reading a clock, so time during which the process was paused does not
+        count.
+        """
 
     async def run(self) -> None:
         """Probe the disk until cancelled."""
@@ -86,7 +107,10 @@ class DiskMonitor:
         return max(0.0, sync.result() - excused)
 
     def excused_seconds(self) -> float:
-        """Return the delay that a trim in progress may cause on a healthy disk."""
+        """Return the seconds of fsync delay to blame on the current cleanup of the write-ahead log.
+
+        The cleanup can cause this much delay even on a healthy disk.
+        """
         return min(MAX_EXCUSED_SECONDS, SECONDS_PER_INDEX * self._saving_indexes())
 
     @property
@@ -105,7 +129,7 @@ class DiskMonitor:
         return self.stalled or min(self._samples) >= FAILING_SECONDS
 
     def degradations(self, subject: str) -> list[Degradation]:
-        """Report a slow or stalled disk. `subject` names its pod."""
+        """Return a problem report if the disk is slow or stalled. `subject` names the pod in the report's text."""
         if self.stalled:
             problem = f"the disk of {subject} has not completed a sync for more than {STALL_SECONDS:g} s"
             return [

@@ -18,7 +18,10 @@ log = structlog.stdlib.get_logger(__name__)
 
 
 class Followers:
-    """Collects changes and sends them to the mirrors. It also holds what a mirror needs to catch up."""
+    """Collects the changes to the primary's queues, and sends them to the mirrors with each commit.
+
+    It also keeps the queue indexes and the data catalog, from which a mirror catches up.
+    """
 
     def __init__(
         self,
@@ -31,15 +34,24 @@ class Followers:
         self.in_sync = in_sync
         self.repairs = repairs
         self.queues = queues
-        """The index of each priority level of every durable queue. That of a detached queue is closed, but readable."""
+        """The indexes of all durable queues, by queue UID, with one index for each priority level.
+
+        A queue that has been closed stays listed, and its indexes can still be read.
+        """
         self.catalog = catalog
         self.pending: list[pb.QueueChange] = []
-        """Changes since the last commit."""
+        """The changes to the primary's queues that have not been sent to the mirrors yet."""
         self.catch_up_bytes = 0
         self.restarts = 0
-        """Number of times that a queue was reopened after possibly losing changes that mirrors have."""
+        """Number of times that a queue was reopened and may have lost changes that the mirrors already have.
+
+        A mirror's catch-up fails if this number changes while the replicas are being compared.
+        """
         self.has_lost_files = False
-        """Files have vanished or reverted while their queue was closed, so no mirror may be matched to this replica."""
+        """Whether a queue's files on the primary were deleted or rolled back while the queue was closed.
+
+        If so, the mirrors may have the only copies of its messages, and must not be changed to match the primary.
+        """
         self.local_write: LocalWrite | None = None
         """The commit that the primary is writing to its own disk."""
         self._bodies = bodies
@@ -69,7 +81,11 @@ class Followers:
             index.set_follower(changes.LevelRecorder(uid, level, self.pending))
 
     def check_empty(self, uid: str) -> bool:
-        """Return whether a closed queue whose files have no message may count as empty. If not, that is damage."""
+        """Check a closed queue whose files contain no messages, and return whether that is to be expected.
+
+        If this process has written messages to the queue, its files must have been lost. In that case, report the loss
+        and return False.
+        """
         if any(index.has_written_entries() for index in self.queues.get(uid, ())):
             self._report_lost_files(uid)
             return False
@@ -82,19 +98,22 @@ class Followers:
         self._bodies.damage.add(queue_path(uid), records=1)
 
     def detach(self, uid: str, *, clean: bool) -> None:
-        """Note that a queue was closed. Mirrors keep it. `clean` means that it wrote all of its changes."""
+        """Record that a queue has been closed on the primary. The mirrors keep their copies of it.
+
+        `clean` means that the queue wrote all of its changes to disk before it closed.
+        """
         if clean:
             self._running.discard(uid)
 
     def forget(self, uid: str) -> None:
-        """Make the mirrors erase a queue."""
+        """Stop replicating a queue, and tell the mirrors to delete their copies of it."""
         self._running.discard(uid)
         if (indexes := self.queues.pop(uid, None)) is not None:
             _stop_replicating(indexes)
             self.pending.append(changes.removed(uid))
 
     def ship(self, puts: Sequence[Put]) -> None:
-        """Send the changes of a commit, with the bodies that it writes."""
+        """Send the pending queue changes to the mirrors, with `puts`, the message bodies of the same commit."""
         self._writing = list(puts)
         if self.pending or puts:
             sent = list(self.repairs.without_removals(self.pending)) if self.repairs.waiting else self.pending
@@ -105,19 +124,25 @@ class Followers:
             self._on_shipped.pop()()
 
     def when_shipped(self, callback: Callable[[], None]) -> None:
-        """Call back at the first instant when all changes have been sent: now, or in the next commit."""
+        """Call `callback` once all queue changes so far have been sent to the mirrors.
+
+        That is now if none are pending, and otherwise during the next commit.
+        """
         if self.pending:
             self._on_shipped.append(callback)
         else:
             callback()
 
     async def commit(self) -> None:
-        """Return when every in-sync mirror has stored what was sent."""
+        """Wait until every in-sync mirror has stored all changes that have been sent to it."""
         self._writing, self.local_write = (), None
         await self.in_sync.commit()
 
     def take_pause(self) -> float:
-        """Return the longest pause of the publishers that an in-sync mirror has asked for since the last call."""
+        """Return how many seconds publishers should pause so that the in-sync mirrors can keep up.
+
+        This is the longest pause that any of those mirrors has requested since the last call.
+        """
         longest = 0.0
         for link in self.in_sync.links.values():
             if link.pause_seconds > longest and link.in_sync:
@@ -127,28 +152,38 @@ class Followers:
 
     @property
     def store_moves(self) -> bool:
-        """Whether every mirror stores the removals of a move with it. One that is catching up may miss them."""
+        """Whether all mirrors can apply a move of messages between two queues atomically.
+
+        They must all support that, and be in sync. A mirror that is still catching up could miss the removal from the
+        source queue.
+        """
         return all(link.accepts_moves and link.in_sync for link in self.in_sync.links.values())
 
     def leads(self, resume: Callable[[], None]) -> bool:
-        """See `InSyncSet.leads`."""
+        """Return whether this pod is certainly still the primary. If not, call `resume` once it is."""
         return self._leading and self.in_sync.leads(resume)
 
     async def unfenced(self) -> None:
-        """Wait while `InSyncSet.fenced` is true."""
+        """Wait until commits are no longer blocked because of damage in the primary's data.
+
+        They are blocked while an in-sync mirror may have an intact copy.
+        """
         await self.in_sync.until(lambda: not self.in_sync.fenced)
 
     def stop_leading(self) -> None:
-        """Make `leads` false for good, while commits go on."""
+        """Make `leads` return False from now on, so that this pod no longer claims to be the primary.
+
+        Commits are not affected.
+        """
         self._leading = False
 
     @property
     def epoch(self) -> int:
-        """The epoch of this primary."""
+        """The number of the election term (epoch) in which this pod is the primary."""
         return self.in_sync.term.epoch
 
     async def replicate_catalog(self, content: bytes) -> None:
-        """Send the catalog, and return when every in-sync mirror has stored it."""
+        """Send a new metadata catalog to the mirrors, and wait until the in-sync mirrors have stored it."""
         self.catalog = content
         # New queues go with it, or a mirror that restarts before the next commit would report their data as missing.
         opened = [change for change in self.pending if change.HasField("opened")]
@@ -156,11 +191,14 @@ class Followers:
         await self.in_sync.commit()
 
     def remove(self, ids: Sequence[bytes]) -> None:
-        """See `Bodies`."""
+        """Drop one reference to each of these message bodies in the primary's message store."""
         self._bodies.remove(ids)
 
     async def fetch(self, ids: Sequence[bytes]) -> list[bytes | None]:
-        """Return bodies of messages that were sent, including those that wait for a full disk; see `Bodies`."""
+        """Return the message bodies with these IDs, for copying to a mirror; see `Bodies`.
+
+        This also finds the bodies of the current commit that are still in memory because the primary's disk is full.
+        """
         writing = self._writing
         found = await self._bodies.fetch(ids)
         if None not in found:

@@ -1,15 +1,18 @@
-"""The primary's in-sync replica set: the mirrors that a commit waits for, and their record in the Lease.
+"""Tracks the in-sync mirrors, for which each commit waits, and records them in the Kubernetes Lease.
 
-Two invariants make a failover safe without relying on clocks:
+Two rules make a failover safe without relying on clocks:
 
-- A commit waits for every mirror that the Lease may list. Only such a mirror can be elected, and it stops answering
-  before it is, so a replaced primary confirms nothing.
-- After the set has changed, nothing is committed until all remaining replicas have stored a checkpoint. Their positions
-  are then above that of any replica that left, which is what an election without the Lease relies on.
+- A commit waits for every mirror that the Lease may list. Only those mirrors can be elected, and a mirror stops
+  answering the primary before it is elected. A primary that has been replaced can therefore complete no commit, and
+  confirms no message.
+- After a mirror joins or leaves the set, commits wait until all remaining replicas have stored a checkpoint that
+  records the change. They are then further along in the replication stream than any replica that left. An election
+  relies on this if the Lease has been lost.
 
-A third keeps damage from spreading: from the moment that the primary has found any, no member is sent a change, nothing
-is committed and nothing is delivered. Whatever the primary does with the unreadable messages stays on its own volume.
-Without members it goes on, but sends other mirrors nothing until those messages are set aside; see `Repairs`.
+A third rule keeps damaged data from spreading. As soon as the primary finds damage, it stops committing, delivering and
+sending changes to the in-sync mirrors. Its handling of the unreadable messages thus affects only its own volume. A
+primary with no in-sync mirror keeps serving. It sends nothing to the other mirrors until it has listed the unreadable
+messages for repair; see `Repairs`.
 """
 
 import asyncio
@@ -35,29 +38,40 @@ log = structlog.stdlib.get_logger(__name__)
 HEARTBEAT_SECONDS = 1.0
 """Interval of heartbeats, checkpoints and Lease renewals."""
 REJOIN_SECONDS = 2.0
-"""Time that commits wait for a member to reconnect and catch up before it is removed."""
+"""Seconds that commits wait for a disconnected in-sync mirror to reconnect and catch up.
+
+After that, the mirror is removed from the in-sync set.
+"""
 LEASE_SAFE_FRACTION = LeaseSettings.safe_part
-"""Fraction of the Lease's duration that a primary without in-sync mirrors relies on."""
+"""Fraction of the Lease's duration for which a primary assumes that it has not been replaced.
+
+The time counts from its last renewal of the Lease, or from the last heartbeat that its in-sync mirrors answered.
+"""
 MAX_WINDOW_BYTES = 32 << 20
 
 Save = Callable[[Position, pb.ReplicaSetRecord], Awaitable[None]]
 
 
 class InSyncSet:
-    """Broadcasts steps and decides when they are committed. `run` has to be running."""
+    """Sends each batch of changes to the in-sync mirrors, and decides when the batch counts as committed.
+
+    It works only while its `run` method is running.
+    """
 
     def __init__(
         self, lease: StoreLease, save: Save, damage: DamageLog, clock: Clock, on_copies: Callable[[int], None]
     ) -> None:
-        """`lease` has just been written by this pod. `save` stores a checkpoint on the local replica.
+        """Create the in-sync set that `lease` lists. This pod must just have written that Lease.
 
-        `on_copies` is called with `copies` whenever it may have changed, before any commit can depend on that.
+        The callback `save` stores a checkpoint on this pod's own replica. The callback `on_copies` receives the number
+        of replicas that hold every commit. It is called whenever that number may have changed, before any commit relies
+        on the new number.
         """
         self.term = lease.record
         """This primary's name, epoch and cluster."""
         self.links: dict[str, Link] = {}
         self.window_bytes = MAX_WINDOW_BYTES
-        """Commits slow down to the pace of a mirror that is catching up once it is this far behind."""
+        """Bytes by which a mirror that is catching up may lag before commits slow down to its pace."""
         self.delays = Delays(clock)
         self._on_copies = on_copies
         self._lease = lease
@@ -65,20 +79,36 @@ class InSyncSet:
         self._damage = damage
         self._clock = clock
         self._awaited = dict.fromkeys(self.term.members[1:], clock.monotonic() + REJOIN_SECONDS)
-        """The mirrors that commits wait for, each with the time at which it is removed if it is not connected."""
+        """The mirrors that commits wait for, by name.
+
+        The value is the monotonic time at which the mirror is removed from the in-sync set unless it has reconnected.
+        """
         self._listed = self.term.members
-        """The members of the last stable checkpoint."""
+        """The in-sync replicas that may be written to the Kubernetes Lease.
+
+        The list comes from the latest checkpoint that all of these replicas have stored.
+        """
         self._floor = self.term.floor
         self._step = self._last_change = self._last_membership = self._saved = self._stable = 0
         self._checkpoint = pb.FollowRequest()
         self._uncommitted_bytes = 0
         self._unverified_until = 0
-        """After the Lease was lost: the checkpoint that proves that no member follows a newer primary."""
+        """The number of the batch of changes that all in-sync mirrors must store before commits may resume.
+
+        It is set when the Lease turns out to have been deleted or rolled back. A mirror that stores this batch proves
+        that it does not follow a newer primary.
+        """
         self._valid_until = clock.monotonic() + lease.seconds * LEASE_SAFE_FRACTION
         self._vouched_until = -inf
-        """No member stands for election before this time, because all have answered a heartbeat."""
+        """Monotonic time before which no in-sync mirror will stand for election.
+
+        The mirrors promise that by answering a heartbeat.
+        """
         self._heartbeat: tuple[int, float] | None = None
-        """The step and the time of the oldest heartbeat that is not answered yet."""
+        """The oldest heartbeat that the mirrors have not answered yet, or None.
+
+        It is given by its number in the replication stream and the time at which it was sent.
+        """
         self._waiting_to_lead: dict[Callable[[], None], None] = {}
         self._handed_over = self._closed = False
         self._changed = asyncio.Event()
@@ -89,7 +119,7 @@ class InSyncSet:
 
     @property
     def position(self) -> Position:
-        """The last step sent."""
+        """The replication position of the last batch of changes sent to the mirrors."""
         return Position(self.term.epoch, self._step)
 
     @property
@@ -100,27 +130,40 @@ class InSyncSet:
 
     @property
     def copies(self) -> int:
-        """The number of replicas that hold every commit, and that the Lease lists."""
+        """The number of in-sync replicas, including the primary.
+
+        A mirror counts only if it holds every commit and is recorded in the Lease.
+        """
         recorded = self._lease.record.members
         return 1 + sum(name in recorded for name in self._listed[1:])
 
     @property
     def has_successor(self) -> bool:
-        """Whether the Lease lists a mirror."""
+        """Whether the Lease lists an in-sync mirror, which could take over from this primary."""
         return len(self._lease.record.members) > 1
 
     @property
     def fenced(self) -> bool:
-        """Whether this replica is damaged while a member may be intact. Without members, it has to go on."""
+        """Whether commits are blocked because the primary has found damage in its own data.
+
+        They are blocked if an in-sync mirror may have an intact copy. A primary without such a mirror keeps committing.
+        """
         return self._damage.pending and (bool(self._awaited) or self._handed_over)
 
     @property
     def can_commit(self) -> bool:
-        """Whether mirrors or a valid Lease vouch for this primary."""
+        """Whether it is safe for this primary to commit, although it may have been replaced without knowing.
+
+        It is safe if commits wait for an in-sync mirror, because a mirror stops answering a replaced primary. It is
+        also safe while the Lease is valid, because no other pod can be elected then.
+        """
         return bool(self._awaited) or self._clock.monotonic() < self._valid_until
 
     def leads(self, resume: Callable[[], None] | None = None) -> bool:
-        """Return whether no successor can have been elected yet. If not, call `resume` once that is certain again."""
+        """Return whether this pod is certainly still the primary, because no other can have been elected yet.
+
+        If the result is False, `resume` is called when that becomes certain again.
+        """
         stopped = self._handed_over or (self._damage.pending and self.fenced)
         if not stopped and self._clock.monotonic() < max(self._valid_until, self._vouched_until):
             return True
@@ -139,22 +182,26 @@ class InSyncSet:
 
     # Steps
     def send(self, link: Link, step: Step) -> None:
-        """Send a step to one mirror."""
+        """Send one batch of changes (a step) to one mirror."""
         self._send(self._receivers([link]), step)
 
     def query(self, links: Collection[Link], step: Step) -> int:
-        """Send a step that changes nothing, and return its number."""
+        """Send these mirrors a request that changes no data, in order with the replicated changes.
+
+        Return the request's number in the replication stream.
+        """
         return self._send(links, step)
 
     def broadcast(self, step: Step) -> None:
-        """Send a step to all mirrors. The next commit includes it."""
+        """Send one batch of changes (a step) to all mirrors. The next commit includes it."""
         self._last_change = self._send(self._receivers(self.links.values()), step)
         self._uncommitted_bytes += max((link.last_step_bytes for link in self.links.values()), default=0)
 
     def _receivers(self, links: Collection[Link]) -> Collection[Link]:
-        """Return the links that may be sent a change.
+        """Return the mirror streams that may be sent a change: `links`, or none if the primary is damaged.
 
-        A member that misses one is either elected or removed, which ends its link. The others start again.
+        Skipping an in-sync mirror leaves no gap in its data: its stream will end, because the mirror is then either
+        elected or removed from the in-sync set. Mirrors that are still catching up are disconnected, and start again.
         """
         if not (self.fenced or self._damage.new_messages):
             return links
@@ -174,7 +221,10 @@ class InSyncSet:
         return self._step
 
     async def commit(self) -> None:
-        """Return when every member has stored all changes so far. After a handover, wait for `close`."""
+        """Wait until every in-sync mirror has stored all changes so far.
+
+        If this primary has handed its role over to another pod, wait until `close` is called instead.
+        """
         step, began = self._last_change, self._clock.monotonic()
         size, self._uncommitted_bytes = self._uncommitted_bytes, 0
         waited: dict[str, float] = {}
@@ -201,12 +251,19 @@ class InSyncSet:
         return all(link and link.in_sync and link.answered >= step for link in links)
 
     async def until(self, condition: Callable[[], bool]) -> None:
-        """Wait for a condition that depends on the links or on the set."""
+        """Wait until `condition` returns True.
+
+        It is checked again whenever `notify` is called, which happens when a mirror's stream or the in-sync set
+        changes.
+        """
         while not condition():
             await self._changed.wait()
 
     def notify(self) -> None:
-        """Take note of a change, and wake everything that waits in `until`."""
+        """Recompute the state of the in-sync set after an event, such as an acknowledgement from a mirror.
+
+        Then wake the tasks that are waiting in `until`.
+        """
         step = self._checkpoint.step
         if self._stable < step <= self._saved and self._is_acknowledged(step):
             if self._stable < self._last_membership:
@@ -220,12 +277,18 @@ class InSyncSet:
 
     # Membership
     def join(self, link: Link) -> None:
-        """Add a mirror that has caught up. Commits wait for it before it learns that it is complete."""
+        """Add a mirror that has caught up to the in-sync set.
+
+        Commits wait for the mirror from now on, even before the mirror has learned that it is in the set.
+        """
         self._awaited[link.name] = float("inf")
         self._change_membership(link)
 
     def disconnected(self, name: str, *, may_rejoin: bool) -> None:
-        """Note that the link to a mirror has ended, or could not be made."""
+        """Record that the replication stream to a mirror has ended, or could not be opened.
+
+        With `may_rejoin`, an in-sync mirror has `REJOIN_SECONDS` to reconnect before it is removed from the set.
+        """
         self.links.pop(name, None)
         if name in self._awaited:
             deadline = self._clock.monotonic() + (REJOIN_SECONDS if may_rejoin else 0.0)
@@ -247,7 +310,10 @@ class InSyncSet:
         self._save_due.set()
 
     async def run(self) -> None:
-        """Send heartbeats, store checkpoints and renew the Lease. Raises `DeposedError`, in a group."""
+        """Keep sending heartbeats to the mirrors, storing checkpoints and renewing the Lease.
+
+        Raises `DeposedError`, inside an exception group, if this pod is no longer the primary.
+        """
         async with asyncio.TaskGroup() as group:
             for work in (self._send_heartbeats, self._save_checkpoints, self._keep_lease):
                 group.create_task(work())
@@ -287,7 +353,10 @@ class InSyncSet:
                     await self._lease_due.wait()
 
     async def _renew(self) -> None:
-        """Write the Lease without the failed members. Only once that has succeeded do commits stop waiting for them."""
+        """Renew the Kubernetes Lease, and remove the failed mirrors from its list of in-sync replicas.
+
+        Commits keep waiting for those mirrors until the Lease has been updated.
+        """
         began = self._clock.monotonic()
         # While its own disk holds commits up, the primary gains nothing by a removal, and may lose its successors.
         saved = self._saved == self._checkpoint.step
@@ -308,7 +377,11 @@ class InSyncSet:
             raise DeposedError(f"{', '.join(overdue)} cannot be removed from the in-sync set in the Lease")
 
     async def _write(self, failed: Collection[str]) -> bool:
-        """Write the Lease, and return whether it lists the members."""
+        """Write the list of in-sync replicas, without the `failed` ones, to the Kubernetes Lease.
+
+        If the Lease was deleted or rolled back, the mirrors must first confirm that they still follow this primary.
+        Until they have, write an empty list and return False.
+        """
         while True:
             verified = self._stable >= self._unverified_until
             members = tuple(name for name in self._listed if name not in failed) if verified else ()
@@ -317,7 +390,7 @@ class InSyncSet:
             self._check(await self._lease.read())
 
     def _check(self, found: LeaseState) -> None:
-        """Handle a Lease that has changed. Raises `DeposedError` if it belongs to a successor."""
+        """Handle an unexpected change of the Lease. Raises `DeposedError` if another primary has taken it."""
         ours = self.term
         if (found.holder, found.epoch, found.cluster) == (ours.holder, ours.epoch, ours.cluster):
             return
@@ -338,7 +411,10 @@ class InSyncSet:
             self._change_membership()
 
     async def hand_over(self, successor: str = "") -> None:
-        """Stop committing, and release the Lease so that a mirror is elected at once: `successor`, if given."""
+        """Stop committing, and release the Lease so that a mirror can be elected as the primary at once.
+
+        If `successor` names an in-sync mirror, it becomes the only mirror that the Lease lists as in sync.
+        """
         self._handed_over = True
         async with self._writing:
             try:
@@ -350,6 +426,9 @@ class InSyncSet:
                 log.warning("the Lease could not be released, and will expire", problem=str(error))
 
     def close(self) -> None:
-        """Let commits pass without mirrors, for a shutdown with no client left."""
+        """Let commits complete without waiting for the mirrors.
+
+        Call it only during a shutdown, when no clients are left.
+        """
         self._closed = True
         self.notify()

@@ -14,13 +14,19 @@ from forebay.store.replication.primary.disk_monitor import DiskMonitor
 from forebay.store.replication.steps import Request
 
 STALL_SECONDS = 5.0
-"""A mirror has failed if it leaves a step unanswered for this long."""
+"""Seconds for which a mirror may leave a batch of changes unacknowledged before it counts as failed."""
 STALL_SYNCS = 8
-"""It has the time for this many syncs of the primary's own disk, if that is longer: all disks may be equally slow."""
+"""A mirror may take this many times as long to answer as the primary's own disk takes to sync.
+
+This extends the usual timeout, `STALL_SECONDS`, so that mirrors do not count as failed when all disks are equally slow.
+"""
 
 
 def answer_timeout(disk: DiskMonitor) -> float:
-    """Return the seconds in which a mirror has to answer, given the primary's disk."""
+    """Return the seconds that a mirror has to answer the primary before it counts as failed.
+
+    The timeout is longer while `disk`, the primary's own disk, is slow.
+    """
     return max(STALL_SECONDS, STALL_SYNCS * disk.worst_seconds)
 
 
@@ -36,7 +42,7 @@ class ReplicateCall(Protocol):
         ...
 
     async def read(self) -> Any:
-        """Return a `FollowResponse`, or `grpc.aio.EOF`."""
+        """Return the mirror's next `FollowResponse`, or `grpc.aio.EOF` at the end of the stream."""
         ...
 
     def cancel(self) -> bool:
@@ -45,50 +51,59 @@ class ReplicateCall(Protocol):
 
 
 class Link:
-    """Sends steps in order, and tracks the answers while `run` is running."""
+    """The stream to one mirror. It sends batches of changes (steps) in order, and tracks the answers during `run`."""
 
     def __init__(
         self, name: str, call: ReplicateCall, clock: Clock, disk: DiskMonitor, on_change: Callable[[], None]
     ) -> None:
-        """`disk` is the primary's. `on_change` is called after each answer, and after the failure."""
+        """Wrap the stream to the mirror `name`.
+
+        `disk` monitors the primary's own disk. `on_change` is called after each answer, and when the stream fails.
+        """
         self.name = name
         self.accepts_pieces = False
         self.accepts_moves = False
         self.has_copies = False
-        """The mirror holds messages that the primary has set aside."""
+        """Whether the mirror has copies of messages that the primary cannot read and lists for repair."""
         self.unreadable: dict[tuple[str, int], list[range]] = {}
-        """By queue and level: the messages that could not be copied. They stay in their queues until they are due."""
+        """The messages that the primary could not read, and so could not copy to this mirror.
+
+        They are listed by queue UID and priority level, and stay in their queues until they are due for delivery.
+        """
         self.failure = ""
         self.stalled = False
-        """It failed because the mirror stopped answering."""
+        """Whether the link has failed because the mirror stopped answering."""
         self.sent = 0
         self.answered = 0
         self.complete_at = 0
-        """The step with which the mirror has everything; 0 while it is catching up."""
+        """The number of the batch of changes that completes this mirror's catch-up; 0 until it has been sent.
+
+        The mirror is in sync once it has acknowledged that batch.
+        """
         self.unanswered_bytes = 0
         self.last_step_bytes = 0
         self.pause_seconds = 0.0
-        """The pause of the publishers that the mirror has asked for."""
+        """The seconds for which the mirror has asked publishers to pause, so that it can keep up."""
         self.inventory: pb.InventoryResponse | None = None
-        """The mirror's answer for a comparison, until that takes it."""
+        """The mirror's description of its messages for a replica comparison, until the comparison collects it."""
         self._call = call
         self._clock = clock
         self._disk = disk
         self._on_change = on_change
         self._queue: deque[Request] = deque()
         self._unanswered: deque[tuple[int, int]] = deque()
-        """Steps with their sizes."""
+        """The batches of changes (steps) that the mirror has not acknowledged yet, with their sizes."""
         self._waiting_since = 0.0
         self._queued = asyncio.Event()
         self._failed = asyncio.Event()
 
     @property
     def in_sync(self) -> bool:
-        """Whether the mirror has acknowledged that it is complete, and is still connected."""
+        """Whether the mirror has acknowledged that it has fully caught up, and is still connected."""
         return 0 < self.complete_at <= self.answered and not self.failure
 
     def send(self, step: int, requests: Sequence[Request]) -> None:
-        """Queue the requests of a step."""
+        """Queue the gRPC requests that carry one batch of changes (a step) to the mirror."""
         size = self.last_step_bytes = sum(sum(map(len, request)) for request in requests)
         if not self._unanswered:
             self._waiting_since = self._clock.monotonic()
@@ -99,7 +114,7 @@ class Link:
         self._queued.set()
 
     async def run(self) -> None:
-        """Send and receive until the link fails."""
+        """Send changes to the mirror and read its responses, until the replication stream fails."""
         works = (self._write(), self._read(), self._watch(), self._failed.wait())
         tasks: list[asyncio.Future[object]] = [asyncio.ensure_future(work) for work in works]
         try:
@@ -113,7 +128,7 @@ class Link:
             await asyncio.gather(*tasks, return_exceptions=True)
 
     def fail(self, reason: str) -> None:
-        """End the link. The first reason is kept."""
+        """End the replication stream to this mirror as failed. Only the first `reason` is kept."""
         self.failure = self.failure or reason
         self._failed.set()
         self._on_change()

@@ -31,11 +31,11 @@ class ServiceLinks(NamedTuple):
     """What a primary needs from the service that runs the queues."""
 
     on_copies: Callable[[int], None]
-    """See `InSyncSet`."""
+    """Callback that receives the number of replicas that hold every commit, whenever it may have changed."""
     recorder: Callable[[], Awaitable[LossRecorder]]
-    """Returns the record of losses, once the catalog is open."""
+    """Async function that returns the recorder of lost messages, once the data catalog is open."""
     flush: Callable[[], Awaitable[None]]
-    """Commits all changes of the queues, once they are open."""
+    """Async function that commits all pending changes of the queues, if the queues are open."""
 
 
 class Primary:
@@ -65,14 +65,20 @@ class Primary:
         self._tasks: list[asyncio.Task[None]] = []
 
     async def run(self) -> None:
-        """Return after `hand_over`. Raises `DeposedError`, in a group."""
+        """Run the primary's replication tasks until `hand_over` is called.
+
+        Raises `DeposedError`, in an exception group, if this pod is no longer the primary.
+        """
         async with asyncio.TaskGroup() as group:
             watches = self._watch_damage, self._watch_repairs, self._watch_disk, self._compare_replicas
             works = self.in_sync.run, self.connector.run, *watches
             self._tasks = [group.create_task(work()) for work in works]
 
     async def hand_over(self) -> None:
-        """Stop committing and release the Lease. The end of their streams makes the mirrors elect a successor."""
+        """Give up the primary role: stop committing, release the Lease, and end the replication streams.
+
+        When their streams end, the mirrors elect a new primary.
+        """
         await self.in_sync.hand_over()
         self._volume.state.position.CopyFrom(self.in_sync.position.message())
         for task in self._tasks:
@@ -87,7 +93,12 @@ class Primary:
         await self.comparison.run()
 
     async def _watch_damage(self) -> None:
-        """Hand over if a mirror can repair damage, and otherwise set its messages aside. `fenced` covers the delay."""
+        """Wait for disk damage to be found in the primary's data, and react to it.
+
+        If there is an in-sync mirror, or a queue's files have been lost, give up the primary role. Otherwise, list the
+        unreadable messages, so that they can be repaired later. Commits are blocked while an in-sync mirror may still
+        take over.
+        """
         in_sync = self.in_sync
         while True:
             await self._volume.damage.wait()
@@ -114,7 +125,10 @@ class Primary:
         await recorder.save(findings, losses, self.repairs.waiting)
 
     async def _watch_repairs(self) -> None:
-        """Hand over to a mirror that holds messages which are set aside. They are lost once no mirror does."""
+        """Hand over to a mirror that has copies of the primary's unreadable messages.
+
+        If no mirror has any, record the messages as lost.
+        """
         recorder = await self._service.recorder()
         while True:
             await self.in_sync.until(lambda: bool(self.repairs.waiting and (self._repairer() or not self.awaited())))
@@ -123,7 +137,7 @@ class Primary:
             await recorder.give_up(self.repairs.give_up())
 
     def awaited(self) -> list[str]:
-        """Return the mirrors that may hold messages which are set aside."""
+        """Return the mirrors that may have copies of the messages that the primary cannot read."""
         return self.repairs.awaited(self.connector.mirrors)
 
     def _repairer(self) -> str:
@@ -143,7 +157,10 @@ class Primary:
         raise DeposedError("the primary's disk is stalled or very slow, so a mirror takes over")
 
     def _failing_seconds(self) -> float:
-        """Return the duration of the sync or commit that calls for a handover, or 0."""
+        """Return the primary's disk delay in seconds, if the disk is so slow that a mirror should take over.
+
+        Otherwise return 0.
+        """
         disk, write = self._volume.disk, self.followers.local_write
         if disk.failing:
             return disk.worst_seconds
