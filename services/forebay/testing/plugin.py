@@ -1,7 +1,8 @@
 """A pytest plugin with the fixtures `forebay_services` and `forebay_store`.
 
-Enable it with `pytest_plugins = ["forebay.testing.plugin"]` in the top-level conftest.py. It has no entry point,
-because pytest would then load it, and rewrite all of Forebay's modules, in every test run of the environment.
+Enable it with `pytest_plugins = ["forebay.testing.plugin"]` in the top-level conftest.py. It is deliberately not
+registered as an entry point. If it were, every pytest run in the environment would load it, and would apply assertion
+rewriting to all of Forebay's modules.
 """
 
 from collections.abc import Iterator, Mapping
@@ -19,7 +20,11 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.fixture
 def forebay_store(request: pytest.FixtureRequest) -> Iterator[TemporaryStore]:
-    """Run a new Store, with the queues of the closest `pytest.mark.forebay_store`, if any."""
+    """A pytest fixture that runs a temporary Store for one test.
+
+    To configure its queues, mark the test with `pytest.mark.forebay_store`. If several such marks apply, the one
+    closest to the test is used.
+    """
     marker = request.node.get_closest_marker("forebay_store")
     with TemporaryStore(*marker.args, **marker.kwargs) if marker else TemporaryStore() as store:
         yield store
@@ -27,12 +32,12 @@ def forebay_store(request: pytest.FixtureRequest) -> Iterator[TemporaryStore]:
 
 @pytest.fixture
 def forebay_services(request: pytest.FixtureRequest) -> Iterator[TemporaryServices]:
-    """Run the manifests of the closest `pytest.mark.forebay_services`, or else one service of each kind.
+    """Run the manifests of the closest `pytest.mark.forebay_services`, or else one service of each kind but Shovel.
 
     A relative path begins at the directory of the test's file.
     """
     marker = request.node.get_closest_marker("forebay_services")
     manifests = marker.args if marker else ()
-    located = [each if isinstance(each, Mapping) else request.path.parent / each for each in manifests]
+    located = [item if isinstance(item, Mapping) else request.path.parent / item for item in manifests]
     with TemporaryServices(*located, **marker.kwargs if marker else {}) as services:
         yield services

@@ -1,4 +1,7 @@
-"""A temporary Store with all of its protocols, described by its queues instead of manifests."""
+"""Runs a temporary Store for tests, with all protocols enabled.
+
+The test lists the queues that it needs, instead of writing manifests.
+"""
 
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -9,7 +12,7 @@ from forebay.testing.temporary_services import HOST, TemporaryServices
 
 LISTENERS = ("grpc", "health", "amqp", "mqtt", "management")
 GUEST = "guest"
-"""The name and the password of the user."""
+"""The user name, and also the password, for logging in to a temporary Store."""
 DEFAULT_SPEC = {"fsync": {"mode": "none"}, "storage": {"freeLimit": "64MiB"}}
 
 
@@ -80,8 +83,12 @@ class TemporaryStore(TemporaryServices):
 
 
 def _guest(virtual_hosts: Iterable[object]) -> list[dict[str, Any]]:
-    """Return the user and its Secret. Invalid virtual hosts are left for the Store to report."""
-    hosts = dict.fromkeys(["/", *(each.get("name", "/") for each in virtual_hosts if isinstance(each, Mapping))])
+    """Return the manifests of a test Store's `guest` user and its password Secret.
+
+    The user may do everything in all virtual hosts. This function does not validate `virtual_hosts`, because the Store
+    reports invalid ones when it starts.
+    """
+    hosts = dict.fromkeys(["/", *(host.get("name", "/") for host in virtual_hosts if isinstance(host, Mapping))])
     spec = {
         "storeRef": {"name": "test"},
         "passwordFrom": {"secretRef": {"name": GUEST, "key": "password"}},
