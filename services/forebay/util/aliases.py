@@ -11,10 +11,10 @@ T = TypeVar("T", bound=Callable[..., Any])
 
 
 def renamed(**names: str) -> Callable[[T], T]:
-    """Accept former keywords in a function or dataclass, given as `former="current"`.
+    """Return a decorator that lets a function or dataclass accept the old names of renamed keyword arguments.
 
-    A dataclass also gets an attribute for each. It can declare them to type checkers as keyword-only fields
-    under `if TYPE_CHECKING`.
+    For example, `@renamed(old="new")` treats the argument `old` as `new`. A dataclass also gets an attribute for each
+    old name. To make type checkers accept the old names, declare them as keyword-only fields under `if TYPE_CHECKING`.
     """
 
     def decorate(target: Any) -> Any:

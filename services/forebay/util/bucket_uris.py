@@ -1,4 +1,7 @@
-"""The URIs of object storage, as regular expressions that Kubernetes also accepts."""
+"""Recognizes the URIs of S3, Azure and Google Cloud Storage.
+
+The regular expressions are also valid in Kubernetes schemas.
+"""
 
 import re
 
@@ -28,7 +31,10 @@ def is_google(uri: str) -> bool:
 
 
 def is_azure_or_google(uri: str) -> bool:
-    """Return whether a URI is on one of the clouds that hold only Delta tables and backups."""
+    """Return whether a URI is on Azure or Google Cloud Storage.
+
+    Forebay supports these two only for Delta tables and backups.
+    """
     return is_azure(uri) or is_google(uri)
 
 

@@ -1,4 +1,7 @@
-"""The rule for the result of an application's callback: an awaitable is awaited, or else refused with an error."""
+"""Helpers for the return values of an application's callbacks, which may be async.
+
+A returned awaitable is either awaited or refused with an error.
+"""
 
 import asyncio
 from collections.abc import Coroutine
@@ -8,14 +11,19 @@ from typing import Any
 
 
 def needs_await(result: object) -> bool:
-    """Return whether a result does its work only if it is awaited. A task or a future runs by itself."""
+    """Return whether a callback's result is an awaitable that does nothing until it is awaited.
+
+    That is true of a coroutine, but not of a task or a future.
+    """
     return isawaitable(result) and not hasattr(result, "add_done_callback")
 
 
 async def awaited(result: object) -> Any:
-    """Return the value of a callback's result. An async wrapper may in turn return the coroutine that it wraps.
+    """Await a callback's result if it is awaitable, and return the final value.
 
-    Any other value is final, even if it is awaitable. Awaiting a Redis pipeline, for example, returns that pipeline.
+    If awaiting it gives a coroutine, as an async wrapper may return, that coroutine is awaited too. Other awaitables
+    are not awaited again, because that might never end: awaiting a Redis pipeline, for example, returns the same
+    pipeline.
     """
     if isawaitable(result):
         result = await result
@@ -25,13 +33,16 @@ async def awaited(result: object) -> Any:
 
 
 def is_own_cancellation(error: BaseException) -> bool:
-    """Return whether the current task was cancelled, rather than a task that its callback has awaited."""
+    """Return whether `error` is a cancellation of the current task itself.
+
+    A `CancelledError` can also come from another task that a callback has awaited.
+    """
     task = asyncio.current_task()
     return isinstance(error, asyncio.CancelledError) and task is not None and task.cancelling() > 0
 
 
 def discard(result: object) -> None:
-    """Give up a result that will never be awaited, without Python's warning about that."""
+    """Close a coroutine that will never be awaited, which avoids Python's warning about it."""
     if isinstance(result, Coroutine):
         result.close()
 
@@ -44,7 +55,10 @@ def refuse_awaitable(name: str, result: object, remedy: str) -> None:
 
 
 def is_generator_call(result: object, message: object) -> bool:
-    """Return whether a result is the generator of a function that was called with the message."""
+    """Return whether `result` is a generator that has `message` as one of its arguments.
+
+    This detects a message handler that contains `yield`, whose body does not run when it is called.
+    """
     if isinstance(result, GeneratorType) and not isawaitable(result):
         frame = result.gi_frame
     elif isinstance(result, AsyncGeneratorType):
@@ -55,10 +69,13 @@ def is_generator_call(result: object, message: object) -> bool:
         return False
     names, rest, _, values = getargvalues(frame)
     arguments = [*map(values.get, names), *values.get(rest or "", ())]
-    return any(each is message for each in arguments)
+    return any(argument is message for argument in arguments)
 
 
 def refuse_generator(result: object, message: object) -> None:
-    """Raise `TypeError` if a handler is a generator function. Any other generator is a result, which is ignored."""
+    """Raise `TypeError` if `result` shows that a message handler is a generator function, whose body never runs.
+
+    A handler may still return some other generator, which is ignored like any return value.
+    """
     if is_generator_call(result, message):
         raise TypeError("the handler returned a generator, which is never run: remove `yield` from the function")

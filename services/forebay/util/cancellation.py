@@ -1,7 +1,8 @@
-"""The rule for cancellation in every client: it reaches the caller, leaves nothing behind, and disturbs no other call.
+"""Helpers that let the clients clean up safely when a call is cancelled.
 
-Under anyio, every `await` that follows a cancellation is cancelled too. Work that must finish therefore runs in a task
-of its own.
+Every client follows the same rule: a cancellation propagates to the caller, leaks no resources, and does not affect
+other calls. Under anyio, every `await` after a cancellation is cancelled too. Work that must finish therefore runs in a
+task of its own.
 """
 
 import asyncio
@@ -15,16 +16,28 @@ from typing import Any, TypeVar
 T = TypeVar("T")
 
 CLEANUP_TURNS = 20
-"""Turns of the event loop that a cancelled caller gives its cleanup: enough to end tasks and close sockets."""
+"""Number of event loop iterations for which a cancelled task still waits for its cleanup code.
+
+That is enough for the cleanup to end tasks and close sockets.
+"""
 ANYIO_MESSAGE = "Cancelled via cancel scope during a gRPC call"
-"""anyio recognizes its cancellations by the first four words."""
+"""The text of a `CancelledError` that is raised again after a library has swallowed the original.
+
+It starts with "Cancelled via cancel scope", because anyio recognizes its own cancellations by those words.
+"""
 
 _DETACHED: set[asyncio.Future[Any]] = set()
-"""The event loop keeps only weak references to its tasks."""
+"""The background tasks that the function `detach` has started.
+
+This set keeps them from being garbage-collected, because the event loop holds only weak references to tasks.
+"""
 
 
 def detach(work: Awaitable[T]) -> asyncio.Future[T]:
-    """Start work that may outlast its caller. An error that nobody waits for any more is discarded."""
+    """Run `work` in a background task that continues even if the caller ends.
+
+    If the task fails and nobody awaits it, its exception is discarded.
+    """
     task = asyncio.ensure_future(work)
     _DETACHED.add(task)
     task.add_done_callback(_forget)
@@ -38,7 +51,10 @@ def _forget(task: asyncio.Future[Any]) -> None:
 
 
 async def clean_up(work: Awaitable[T]) -> T:
-    """Wait for `work`. If the caller is cancelled, whatever has to wait for a service continues without it."""
+    """Run cleanup `work` in a task of its own, and wait for it.
+
+    If the caller is cancelled, the task continues in the background.
+    """
     task = detach(work)
     try:
         await asyncio.wait([task])
@@ -50,7 +66,11 @@ async def clean_up(work: Awaitable[T]) -> T:
 
 @asynccontextmanager
 async def cleaning_up(cleanup: Callable[[], Awaitable[object]]) -> AsyncIterator[None]:
-    """Clean up after a block. Unlike `clean_up` in a `finally` clause, it does not delay the block's cancellation."""
+    """Return a context manager that awaits `cleanup()` when its block ends.
+
+    If the block is cancelled, the cleanup continues in the background, and the cancellation propagates without waiting
+    for it to finish. Calling `clean_up` in a `finally` clause would delay the cancellation instead.
+    """
     try:
         yield
     except asyncio.CancelledError:
@@ -73,9 +93,10 @@ async def _give_turns(task: asyncio.Future[Any]) -> None:
 async def undo_if_cancelled(
     work: Awaitable[T], undo: Callable[[], Awaitable[object]], undoing: set[asyncio.Future[Any]] | None = None
 ) -> T:
-    """Wait for `work`, which cannot be interrupted safely. If the caller is cancelled, `undo` follows its success.
+    """Await `work`, which must not be interrupted, and undo it if the caller is cancelled.
 
-    `undoing` holds that task while it runs, for later calls that must not overtake it.
+    After a cancellation, `work` continues in the background, and `undo` runs if it succeeds. The background task stays
+    in the set `undoing` until it ends, so that later calls can wait for it.
     """
     task = detach(work)
     try:
@@ -95,7 +116,11 @@ async def _undo_after(task: Awaitable[object], undo: Callable[[], Awaitable[obje
 
 
 async def open_in_thread(work: Callable[[], T], undo: Callable[[], object]) -> T:
-    """Like `undo_if_cancelled`, for blocking functions. `undo` needs no task, so it runs even if the loop closes."""
+    """Run the blocking function `work` in a thread, and return its result.
+
+    If the caller is cancelled, `undo` is called once `work` has finished. `undo` also runs in a thread, so it does not
+    depend on the event loop staying open.
+    """
     has_finished = threading.Event()
 
     def run_work() -> T:
@@ -119,12 +144,18 @@ async def open_in_thread(work: Callable[[], T], undo: Callable[[], object]) -> T
 
 
 def without_repeated_cancellation() -> AbstractContextManager[object]:
-    """Let a block wait although an anyio scope around it has already been cancelled. `Task.cancel` still ends it."""
+    """Return a context manager that shields its block from an anyio scope that is already cancelled.
+
+    The block can then await normally. `Task.cancel` still interrupts it.
+    """
     return sys.modules["anyio"].CancelScope(shield=True) if _is_in_cancelled_scope() else nullcontext()
 
 
 def cancellation() -> asyncio.CancelledError:
-    """Return a substitute for a cancellation that a library has swallowed, which an anyio scope accepts as its own."""
+    """Return a new `CancelledError`, to raise in place of one that a library has swallowed.
+
+    Inside a cancelled anyio scope, it has the message by which that scope recognizes its own cancellations.
+    """
     return asyncio.CancelledError(ANYIO_MESSAGE) if _is_in_cancelled_scope() else asyncio.CancelledError()
 
 

@@ -23,7 +23,10 @@ VersionOption = Annotated[
 
 
 def hide_python_types() -> None:
-    """Keep types such as `<list[Path]>` and doubled brackets out of the help. Typer has no setting."""
+    """Patch Typer so that its help shows neither Python types, such as `<list[Path]>`, nor doubled brackets.
+
+    Typer has no option for this.
+    """
     for parameter_class in (TyperArgument, TyperOption):
         parameter_class.display_type_rich = _value_label  # type: ignore[method-assign]
     TyperArgument.get_usage_pieces = _usage_pieces  # type: ignore[method-assign]

@@ -1,18 +1,22 @@
-"""Decides whether the docstrings of the models' fields become their descriptions.
+"""Controls whether pydantic uses the docstrings of model fields as their descriptions.
 
-pydantic has to parse the source of each model for that. Generators and users' programs read descriptions, but no
-command does. This module imports nothing, because many commands load neither pydantic nor a model.
+To do that, pydantic has to parse each model's source, which is slow. The generators of documentation and schemas need
+the descriptions, and so may users' programs, but Forebay's commands do not. This module imports nothing, because many
+commands load neither pydantic nor a model.
 """
 
 _is_wanted = True
 
 
 def omit_descriptions() -> None:
-    """Do without descriptions in this process, for a faster start. It has no effect once a model is imported."""
+    """Stop pydantic from reading the models' field docstrings in this process, which speeds up the start.
+
+    It has no effect once a model is imported.
+    """
     global _is_wanted
     _is_wanted = False
 
 
 def wants_descriptions() -> bool:
-    """Return whether fields get descriptions in this process."""
+    """Return whether pydantic should use the docstrings of model fields as their descriptions in this process."""
     return _is_wanted

@@ -7,11 +7,14 @@ import sys
 from functools import cache
 
 MIN_KERNEL = (5, 8)
-"""From this version on, `syncfs` reports the write errors since its descriptor was opened."""
+"""First Linux version in which `syncfs` reports the write errors since its descriptor was opened."""
 JOURNAL_ERRORS_KERNEL = (5, 17)
-"""From this version on (commit 5679897eb104), it also reports the file system's own errors, as of its journal."""
+"""First Linux version in which `syncfs` also reports errors of the file system's journal (commit 5679897eb104)."""
 RELIABLE = {0xEF53: "ext4", 0x58465342: "xfs", 0x9123683E: "btrfs", 0x01021994: "tmpfs"}
-"""By their numbers in `statfs`. Others, such as FUSE, may ignore the call or hide its errors."""
+"""File systems on which `syncfs` is reliable, by their `statfs` type.
+
+Others, such as FUSE, may ignore the call or hide its errors.
+"""
 _STATFS_BYTES = 256
 
 

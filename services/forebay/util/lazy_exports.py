@@ -6,7 +6,10 @@ from importlib import import_module
 
 
 def lazy_exports(package: str, modules: Mapping[str, str]) -> Callable[[str], object]:
-    """Return a package `__getattr__` that imports each name from its module, which may be relative."""
+    """Return a module-level `__getattr__` function that imports a package's public names on first use.
+
+    `modules` maps each name to the module that defines it. Module names may be relative to `package`.
+    """
 
     def load(name: str) -> object:
         module = modules.get(name)

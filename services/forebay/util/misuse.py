@@ -1,4 +1,7 @@
-"""Errors that name the remedy for common mistakes with the clients, where Python's own would not."""
+"""Checks for common mistakes in calls to the clients, such as passing text instead of bytes.
+
+Their errors say how to fix the mistake, which Python's own errors would not.
+"""
 
 from collections.abc import Iterable
 from typing import TypeVar
@@ -11,7 +14,10 @@ _LISTS = (list, tuple, set, frozenset)
 
 
 class MisuseError(TypeError, AttributeError):
-    """A client was used in the wrong way. It has both types that Python raises for such mistakes."""
+    """An application has called a client's API incorrectly, for example with the wrong type of argument.
+
+    Python itself raises `TypeError` or `AttributeError` for such mistakes, so this class inherits from both.
+    """
 
 
 def not_bytes(name: str, value: object, conversion: str = "str.encode") -> TypeError:
@@ -45,6 +51,6 @@ def check_payloads(name: str, payloads: object) -> None:
 
 def check_separate(name: str, arguments: Iterable[T]) -> Iterable[T]:
     """Return the values of a `*` parameter. Raises `TypeError` if they were passed as one list."""
-    if any(isinstance(each, _LISTS) for each in arguments):
+    if any(isinstance(argument, _LISTS) for argument in arguments):
         raise TypeError(f"{name} are separate arguments: write * before the list")
     return arguments

@@ -46,7 +46,7 @@ def open_descriptors() -> list[int]:
 
 
 def drop_cache(descriptor: int) -> None:
-    """Ask the kernel to forget the pages of a file that it counts as written, so that reads come from the disk."""
+    """Ask the kernel to drop a file's clean pages from the page cache, so that later reads come from the disk."""
     if hasattr(os, "posix_fadvise"):
         with suppress(OSError):
             os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)

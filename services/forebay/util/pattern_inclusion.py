@@ -1,6 +1,7 @@
-"""Decides whether one permission pattern matches every name that another does. No I/O.
+"""Decides whether one permission regex matches every name that another regex matches.
 
-RE2 cannot compare patterns. This runs both as automata over all names, for the syntax that RE2 shares with Python.
+RE2, which evaluates permissions, cannot compare patterns. This module therefore converts both patterns to finite
+automata, and compares those. It supports only the syntax that RE2 and Python have in common, and does no I/O.
 """
 
 import re
@@ -13,24 +14,30 @@ from re import _parser  # type: ignore[attr-defined]  # the standard library has
 from typing import Any
 
 MAX_STEPS = 200_000
-"""Bounds the time of one comparison."""
+"""Maximum number of automaton steps in one comparison, which bounds its time."""
 START, END = "start", "end"
 _OTHER_SYNTAX = re.compile(r"\[[\[:]|\{,|\{0\d|,0\d|\(\?[^:P]|\\[^dw\W]|\{device\}|--|&&|~~|\|\|")
-"""What Python may read in another way than RE2, and the placeholder that stands for any name."""
+"""Detects regex syntax that this module cannot compare.
+
+That is any syntax that Python and RE2 may read differently, and the placeholder `{device}`.
+"""
 _CATEGORIES = {"CATEGORY_DIGIT": [(48, 57)], "CATEGORY_WORD": [(48, 57), (65, 90), (95, 95), (97, 122)]}
 
 Characters = tuple[bool, list[tuple[int, int]]]
-"""Whether the set is negated, and its inclusive ranges of code points."""
+"""A set of characters: whether it is negated, and its inclusive ranges of code points."""
 States = frozenset[int]
 
 
 class _UndecidedError(Exception):
-    """A pattern has other syntax, or the comparison takes too long."""
+    """Two patterns cannot be compared, because one has unsupported syntax or the comparison takes too long."""
 
 
 @lru_cache(512)
 def includes(wide: str, narrow: str) -> bool:
-    """Return whether `wide` matches all that `narrow` does. False if that is not certain. Empty matches nothing."""
+    """Return whether the regex `wide` matches every name that the regex `narrow` matches.
+
+    Returns False if that cannot be determined. An empty pattern matches no name.
+    """
     if not narrow or wide in (narrow, ".*"):
         return True
     if not wide:
@@ -73,7 +80,10 @@ class _Automaton:
             raise _UndecidedError
         self._steps = steps
         self._states: list[tuple[Characters | str | None, list[int]]] = [((True, []), [self.MATCHED])]
-        """The characters or the anchor that each state requires, if any, and its successors."""
+        """The automaton's states.
+
+        Each has the character set or anchor that it requires, if any, and the indexes of its next states.
+        """
         self._entry = self._sequence(_parser.parse(pattern), self.MATCHED)
 
     def first(self) -> States:
@@ -98,10 +108,14 @@ class _Automaton:
     def boundaries(self, states: States) -> Iterator[int]:
         for state in states:
             if isinstance(required := self._states[state][0], tuple):
-                yield from (each for low, high in required[1] for each in (low, min(high + 1, sys.maxunicode)))
+                yield from (edge for low, high in required[1] for edge in (low, min(high + 1, sys.maxunicode)))
 
     def _closure(self, pending: list[int], *anchors: str) -> States:
-        """Follow the states that require no character. Those that wait for the start can never continue."""
+        """Return the automaton states that are reachable from the states `pending` without consuming a character.
+
+        `anchors` names the regex anchors (start, end) that hold at this point in the text. A state that needs the start
+        anchor is left out if that anchor does not hold.
+        """
         seen = set()
         waiting = set()
         while pending:
@@ -125,7 +139,10 @@ class _Automaton:
         return len(self._states) - 1
 
     def _sequence(self, items: Any, following: int) -> int:
-        """Add the states for parsed items that lead to `following`, and return the first."""
+        """Add automaton states for a sequence of parsed regex items, and return the index of the first state.
+
+        The sequence's last state leads to the state `following`.
+        """
         for operator, value in reversed(list(items)):
             following = self._item(operator.name, value, following)
         return following
@@ -135,7 +152,7 @@ class _Automaton:
             case "AT" if value.name in ("AT_BEGINNING", "AT_END"):
                 return self._add(START if value.name == "AT_BEGINNING" else END, following)
             case "BRANCH":
-                return self._add(None, *(self._sequence(each, following) for each in value[1]))
+                return self._add(None, *(self._sequence(branch, following) for branch in value[1]))
             case "SUBPATTERN":
                 return self._sequence(value[-1], following)
             case "MAX_REPEAT" | "MIN_REPEAT":
@@ -167,6 +184,6 @@ def _characters(operator: str, value: Any) -> Characters:
         case "CATEGORY" if value.name in _CATEGORIES:
             return False, _CATEGORIES[value.name]
         case "IN":
-            members = [_characters(each.name, stated)[1] for each, stated in value if each.name != "NEGATE"]
-            return len(members) < len(value), [one for each in members for one in each]
+            members = [_characters(kind.name, stated)[1] for kind, stated in value if kind.name != "NEGATE"]
+            return len(members) < len(value), [one for member in members for one in member]
     raise _UndecidedError

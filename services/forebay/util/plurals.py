@@ -1,4 +1,4 @@
-"""Puts a number and the words that follow it into agreement."""
+"""Formats a number with the singular or plural form of the words that follow it, as in `1 file` or `2 files`."""
 
 from dataclasses import dataclass
 
@@ -10,7 +10,10 @@ class Count:
     number: int
     singular: str
     plural: str = ""
-    """Needed unless it is `singular` with an s, as in `Count(number, "file is", "files are")`."""
+    """The plural form, which can be omitted if it is `singular` with an s.
+
+    It is needed in a case such as `Count(number, "file is", "files are")`.
+    """
 
     def __format__(self, number_format: str) -> str:
         words = self.singular if self.number == 1 else self.plural or f"{self.singular}s"

@@ -1,4 +1,4 @@
-"""Gives a path to a secret, for libraries such as `ssl` that load keys only from files."""
+"""Makes secret bytes available under a file path, for libraries such as `ssl` that load keys only from files."""
 
 import os
 import tempfile
@@ -8,7 +8,10 @@ _DESCRIPTORS = "/proc/self/fd"
 
 
 class PrivateFile:
-    """A file that lasts as long as this object. On Linux it has no name, so nothing is left behind after SIGKILL."""
+    """A temporary file for secret data, which is deleted together with this object.
+
+    On Linux it has no directory entry, so nothing is left behind even after SIGKILL.
+    """
 
     def __init__(self, content: bytes) -> None:
         can_reopen = os.path.isdir(_DESCRIPTORS)

@@ -2,11 +2,14 @@
 
 DEFAULT_HOST = "/"
 SEPARATOR = "::"
-"""The name of a virtual host has no colon."""
+"""Separates the virtual host from the name. It is unambiguous because a virtual host's name has no colon."""
 
 
 def qualify(virtual_host: str, name: str) -> str:
-    """Return the name by which the whole Store knows a queue or exchange of a virtual host."""
+    """Return the full name of a queue or exchange, `HOST::NAME`.
+
+    In the default virtual host, the prefix is omitted unless `name` itself contains `::`.
+    """
     return name if virtual_host == DEFAULT_HOST and SEPARATOR not in name else f"{virtual_host}{SEPARATOR}{name}"
 
 
@@ -17,6 +20,6 @@ def split(qualified: str) -> tuple[str, str]:
 
 
 def describe(kind: str, name: str) -> str:
-    """Name a queue or exchange in an error."""
+    """Describe a queue or exchange for an error message, as in `queue 'jobs' in vhost '/'`."""
     host, local = split(name)
     return f"{kind} '{local}' in vhost '{host}'"

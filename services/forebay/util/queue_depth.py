@@ -1,16 +1,19 @@
-"""The states of a message in a queue of a Store, and the totals that every view of the queue shows."""
+"""Computes the total number and size of a Store queue's messages, across all of their states.
+
+Everything that displays a queue uses these totals.
+"""
 
 from operator import attrgetter
 from typing import Protocol
 
 MESSAGE_STATES = "arriving", "ready", "unacked", "delayed", "dead_letters_pending"
-"""The fields of a queue's status that count its messages. Each message is in exactly one."""
+"""Names of the fields in a queue's status that count its messages by state. Each message counts in exactly one."""
 
 _counts = attrgetter(*MESSAGE_STATES)
 
 
 class QueueCounts(Protocol):
-    """A `QueueStatus` of the Store's API."""
+    """The fields of a Store's `QueueStatus` message that this module reads to compute a queue's size."""
 
     ready_bytes: int
     unacked_bytes: int
@@ -18,10 +21,16 @@ class QueueCounts(Protocol):
 
 
 def total_messages(status: QueueCounts) -> int:
-    """Return the number of messages in all states. A Store before 0.6.0 does not set `status.messages`."""
+    """Return the total number of messages in a queue, by adding up the counts of all message states.
+
+    The field `status.messages` is not used, because a Store before 0.6.0 does not set it.
+    """
     return sum(_counts(status))
 
 
 def total_bytes(status: QueueCounts) -> int:
-    """Return their size. A Store before 0.6.0 reports only that of the ready and unacknowledged ones."""
+    """Return the total size of a queue's messages.
+
+    A Store before 0.6.0 counts only the ready and unacknowledged ones.
+    """
     return status.message_bytes or status.ready_bytes + status.unacked_bytes

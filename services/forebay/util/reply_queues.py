@@ -6,5 +6,8 @@ DIRECT_REPLY_TO = "amq.rabbitmq.reply-to"
 
 
 def reply_queue_name(key: bytes) -> str:
-    """Return the name for a requester's secret key. Responders learn the name, but cannot take the queue with it."""
+    """Return the name of a requester's direct reply-to queue, which is derived from a hash of its secret key.
+
+    Responders learn the name, but cannot consume from the queue without the key.
+    """
     return f"{DIRECT_REPLY_TO}.{sha256(key).hexdigest()[:32]}"

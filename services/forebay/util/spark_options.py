@@ -1,14 +1,18 @@
-"""The options of the Spark jobs, from which their parser, `forebay spark` and a Compaction's arguments follow."""
+"""Defines the command-line options of each Spark job.
+
+The job's own parser, the `forebay spark` command and the arguments of a Compaction resource are all derived from these
+definitions.
+"""
 
 from dataclasses import dataclass, replace
 from enum import Enum, auto
 
 INLINE_PREFIX = "base64:"
-"""Marks a descriptor set that is given as data, instead of as a file."""
+"""Prefix of an option value that contains a base64-encoded protobuf descriptor set, instead of a file's path."""
 
 
 class Kind(Enum):
-    """What an option's value is. The job has a parser for each."""
+    """The type of an option's value. The job has a parser for each type."""
 
     FLAG = auto()
     TEXT = auto()
@@ -39,33 +43,39 @@ class Option:
     required: bool = False
     repeated: bool = False
     default: str = ""
-    """As a user would write it."""
+    """The default value, as a user would write it on the command line."""
     choices: tuple[str, ...] = ()
     limits: tuple[str, str] | None = None
-    """The shortest and the longest duration."""
+    """The shortest and the longest value that a duration option accepts."""
     attribute: str = ""
-    """Its name in the job's parsed options, if that is not the flag's."""
+    """The option's attribute in the job's parsed arguments, if that differs from the flag's name."""
     aliases: tuple[str, ...] = ()
-    """Its former flags, which still work."""
+    """The option's former flags, which still work."""
     alternatives: str = ""
-    """Names a group of options that exclude one another. If they are required, one of them is."""
+    """The name of a group of mutually exclusive options that this option belongs to, or an empty string.
+
+    If the group's options are required, exactly one of them must be given.
+    """
     may_be_empty: bool = False
-    """Whether `forebay spark` takes an empty value for none, instead of refusing it."""
+    """Whether `forebay spark` treats an empty value as an omitted option, instead of refusing it."""
     is_store: bool = False
-    """Whether `forebay spark` defaults to the Store of its other commands."""
+    """Whether the option's value is the address of a Store.
+
+    If so, `forebay spark` uses the same default address as the other `forebay` commands.
+    """
     is_job_only: bool = False
-    """Whether `forebay spark` lacks it."""
+    """Whether only the job itself has the option, and `forebay spark` does not."""
     field: str = ""
-    """The attribute of a Compaction's `spec.archive` that sets it."""
+    """The attribute of a Compaction's `spec.archive` that sets the option."""
 
     @property
     def name(self) -> str:
-        """Its name as a Python identifier."""
+        """The option's name as a Python identifier."""
         return self.attribute or self.flag.removeprefix("--").replace("-", "_")
 
     @property
     def help(self) -> str:
-        """The summary, and what the other attributes add to it."""
+        """The help text: the summary, followed by whether the option may be repeated, and its default."""
         repetition = " May be repeated." if self.repeated else ""
         return f"{self.summary}{repetition}{f' Default: {self.default}.' if self.default else ''}"
 
@@ -149,7 +159,7 @@ COMMON_OPTIONS = (
     CONF,
     Option("--figures", "FILE", "Also write the result line to this file.", Kind.PATH, is_job_only=True),
 )
-"""Those that every job has."""
+"""The options that every job has."""
 
 JOB_OPTIONS: dict[str, tuple[Option, ...]] = {
     "archive": (
@@ -328,4 +338,4 @@ JOB_OPTIONS: dict[str, tuple[Option, ...]] = {
         Option("--data", "DIR", "A service's data directory, or a copy. It is not modified.", Kind.PATH, required=True),
     ),
 }
-"""The options that only some jobs have, by job."""
+"""The options that are specific to each Spark job, keyed by the job's name."""

@@ -26,7 +26,10 @@ def exit_on_sigterm() -> Iterator[None]:
 
 @contextmanager
 def always_cleaning_up(cleanup: Callable[[], None]) -> Iterator[None]:
-    """Call `cleanup` when the block ends, also by SIGTERM, SIGHUP or `exit_now`. It may be called more than once."""
+    """Call `cleanup` when the block ends, even if SIGTERM, SIGHUP or `exit_now` ends the process.
+
+    `cleanup` must be safe to call more than once.
+    """
     _cleanups.append(cleanup)
     previous = {number: signal.getsignal(number) for number in TERMINATION_SIGNALS}
     for number, handler in previous.items():

@@ -19,7 +19,11 @@ def covers(wide: Levels, narrow: Levels) -> bool:
 
 
 def intersection(first: Levels, second: Levels) -> Levels:
-    """Return the filter for the topics that two filters share, if wildcards match `$` too. It is empty for none."""
+    """Return the MQTT topic filter that matches exactly the topics that both filters match.
+
+    The result is empty if there are none. Unlike in MQTT, wildcards are assumed to match topics that begin with `$`
+    too.
+    """
     common: list[str] = []
     for at in range(max(len(first), len(second))):
         left = first[at] if at < len(first) else None

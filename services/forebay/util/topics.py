@@ -1,18 +1,21 @@
-"""The names in MQTT topics, and the addresses of those topics."""
+"""Converts between MQTT topics and Store addresses, and checks names that are used in topics."""
 
 BRIDGE_STATES = "$SYS/broker/connection/"
-"""Below this, a Mosquitto bridge reports its connection, unasked."""
+"""Prefix of the topics on which a Mosquitto bridge publishes its connection state by default."""
 _SWAP = str.maketrans("/.", "./")
 _SWAP_BYTES = bytes.maketrans(b"/.", b"./")
 
 
 def swap_separators(text: str) -> str:
-    """Convert a topic to its address, or an address to its topic."""
+    """Convert an MQTT topic to a Store routing key, or back, by swapping the separators `/` and `.`."""
     if text.isascii():  # Bytes are translated several times as fast.
         return text.encode().translate(_SWAP_BYTES).decode()
     return text.translate(_SWAP)
 
 
 def is_plain_name(name: str) -> bool:
-    """Return whether a name can stand in a topic without reaching those of other names, or the Store's own."""
+    """Return whether a name is safe to use as one level of an MQTT topic.
+
+    It must have no wildcard or slash, and must not start with `$`.
+    """
     return bool(name) and not name.startswith("$") and set(name).isdisjoint("/+#*")

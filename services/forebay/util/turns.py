@@ -1,4 +1,4 @@
-"""Long loops that let other tasks run."""
+"""Iterates over large collections without blocking the event loop."""
 
 import asyncio
 from collections.abc import AsyncIterator, Iterable
@@ -9,7 +9,7 @@ ITEMS_PER_TURN = 100
 
 
 async def in_turns(items: Iterable[T]) -> AsyncIterator[T]:
-    """Yield the present items of a collection, and pass through the event loop after every hundred."""
+    """Iterate over a copy of `items`, and let other asyncio tasks run after every hundred elements."""
     for number, item in enumerate(list(items), 1):
         yield item
         if not number % ITEMS_PER_TURN:
